@@ -1,1 +1,4 @@
-"""The course: lessons as data, and what a run makes of them. It runs in a browser too."""
+"""The course: lessons as data, and the code that turns a run into a lesson's steps.
+
+It also runs in a browser.
+"""

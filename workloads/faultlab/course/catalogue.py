@@ -16,27 +16,27 @@ FOLDER: Final = Path(__file__).with_name("lessons")
 
 
 def names() -> list[str]:
-    """Of all lessons, sorted."""
+    """Returns the names of all lessons, sorted."""
     return sorted(path.stem for path in FOLDER.glob("*.toml"))
 
 
 @functools.cache
 def load(name: str) -> Lesson:
-    """The lesson of this name. Raises CourseError."""
+    """Loads the lesson of this name. Raises CourseError."""
     if name not in names():
         raise unknown_lesson(name)
     return read(FOLDER / f"{name}.toml")
 
 
 def unknown_lesson(name: str) -> CourseError:
-    """The error for a name that no lesson has, with the names that are close."""
+    """Builds the error for a name that no lesson has, which suggests similar names."""
     close = difflib.get_close_matches(name, names(), n=3)
     hint = f"did you mean {' or '.join(close)}?" if close else "`faultlab learn` lists them"
     return CourseError(f"there is no lesson {name!r}; {hint}")
 
 
 def read(path: Path) -> Lesson:
-    """The lesson in this file. Raises CourseError, which names the file and each wrong field."""
+    """Reads and validates a lesson file. Raises CourseError, which names the file and each wrong field."""
     lesson = decode(path)
     if mistakes := validation.mistakes(lesson):
         raise CourseError("\n".join(f"{path.name}: {mistake}" for mistake in mistakes))
@@ -44,7 +44,7 @@ def read(path: Path) -> Lesson:
 
 
 def decode(path: Path) -> Lesson:
-    """As `read`, but checks only the types, which is enough for a list of lessons."""
+    """Reads a lesson file and checks only its types, which is enough for a list of lessons."""
     if path.stat().st_size > MAX_FILE_BYTES:
         raise CourseError(f"{path.name}: a lesson has at most {MAX_FILE_BYTES:,} bytes")
     try:

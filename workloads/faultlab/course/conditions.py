@@ -38,14 +38,14 @@ _STRUCTURE: Final = (ast.BoolOp, ast.And, ast.Or, ast.BinOp, ast.UnaryOp, ast.Co
 
 
 def names_in(condition: str) -> set[str]:
-    """The facts and settings that it reads. Raises CourseError if it is not a condition."""
+    """Returns the facts and settings that a condition reads. Raises CourseError if it is invalid."""
     return _names(_parse(condition)) - _CONSTANTS.keys() if condition else set()
 
 
 def holds(condition: str, values: Mapping[str, Value]) -> bool:
-    """An empty condition always holds, and one that divides by zero never.
+    """Evaluates a condition. An empty condition is true, and one that divides by zero is false.
 
-    Raises MissingFact if it reads a name without a value, and CourseError if text meets a number.
+    Raises MissingFact if it reads a name without a value, and CourseError if it mixes text and numbers.
     """
     try:
         return not condition or bool(_evaluate(_parse(condition), {**values, **_CONSTANTS}))
@@ -65,8 +65,8 @@ def _parse(condition: str) -> ast.expr:
         raise CourseError(f"`{condition}` is not a condition, such as `lost_writes > 0`") from error
     for node in ast.walk(tree):
         if not _is_allowed(node):
-            part = ast.unparse(node) or type(node).__name__
-            raise CourseError(f"`{condition}`: a condition cannot contain `{part}`")
+            fragment = ast.unparse(node) or type(node).__name__
+            raise CourseError(f"`{condition}`: a condition cannot contain `{fragment}`")
     return tree
 
 
@@ -87,7 +87,10 @@ def _names(node: ast.AST) -> set[str]:
     if isinstance(node, ast.Name | ast.Attribute):
         return {ast.unparse(node)}
     children = node.args if isinstance(node, ast.Call) else ast.iter_child_nodes(node)
-    return {name for child in children for name in _names(child)}
+    names: set[str] = set()
+    for child in children:
+        names |= _names(child)
+    return names
 
 
 def _evaluate(node: ast.expr, values: Mapping[str, Value]) -> Any:
@@ -95,10 +98,10 @@ def _evaluate(node: ast.expr, values: Mapping[str, Value]) -> Any:
         case ast.Constant(value):
             return value
         case ast.Tuple(elements):
-            return [_evaluate(each, values) for each in elements]
+            return [_evaluate(element, values) for element in elements]
         case ast.BoolOp(kind, operands):
             combine = all if isinstance(kind, ast.And) else any
-            return combine(_evaluate(each, values) for each in operands)
+            return combine(_evaluate(term, values) for term in operands)
         case ast.UnaryOp(sign, operand):
             return _OPERATORS[type(sign)](_evaluate(operand, values))
         case ast.BinOp(left, arithmetic, right):
@@ -107,12 +110,14 @@ def _evaluate(node: ast.expr, values: Mapping[str, Value]) -> Any:
                 raise TypeError("arithmetic needs numbers")
             return _OPERATORS[type(arithmetic)](*terms)
         case ast.Compare(first, relations, others):
-            terms = [_evaluate(each, values) for each in (first, *others)]
-            return all(_OPERATORS[type(each)](terms[i], terms[i + 1]) for i, each in enumerate(relations))
+            terms = [_evaluate(side, values) for side in (first, *others)]
+            return all(
+                _OPERATORS[type(relation)](terms[i], terms[i + 1]) for i, relation in enumerate(relations)
+            )
         case ast.Call(ast.Name("has"), [fact]):
             return ast.unparse(fact) in values
         case ast.Call(ast.Name(function), arguments):
-            return _FUNCTIONS[function](*(_evaluate(each, values) for each in arguments))
+            return _FUNCTIONS[function](*(_evaluate(argument, values) for argument in arguments))
     name = ast.unparse(node)
     if name not in values:
         raise MissingFact(name)

@@ -1,4 +1,4 @@
-"""What a player shows. Every text in here is finished, and every decision made.
+"""The documents that a player shows. Their texts are final, so a player has nothing left to decide.
 
 `msgspec.json.encode` gives the JSON, in which names are camelCase and every field is present.
 """
@@ -48,7 +48,7 @@ class Option(_Document, frozen=True, kw_only=True):
 
     value: Value
     spelled: str
-    """As in a link and on a command line."""
+    """The value as it is written in a link and on a command line."""
     label: str
 
 
@@ -79,7 +79,7 @@ class Opening(_Document, frozen=True, kw_only=True):
     name: str
     title: str
     chapter: str
-    """Its title."""
+    """The chapter's title."""
     minutes: int
     source: Source
     situation: tuple[str, ...]
@@ -88,16 +88,16 @@ class Opening(_Document, frozen=True, kw_only=True):
     question: str
     answers: tuple[str, ...]
     controls: tuple[Control, ...]
-    """The first is that of step 6."""
+    """The first control is the one that step 6 changes."""
     settings: dict[str, Value]
     seed: int
-    """The default."""
+    """The default seed."""
     invitation: str
-    """Opens step 6."""
+    """The text that opens step 6."""
     other_settings: dict[str, Value]
-    """Those of step 6's run."""
+    """The settings of step 6's run."""
     command: str
-    """Takes this lesson on real processes. If it is empty, `not_live` says why."""
+    """The command that runs this lesson on real processes. If it is empty, `not_live` says why."""
     not_live: str
     ending: tuple[Suggestion, ...]
     """Shown after step 7."""
@@ -118,7 +118,7 @@ class LessonOutcome(_Document, frozen=True, kw_only=True):
     observations: tuple[Reply, ...]
     """The answers to `question`."""
     predictions: tuple[Reply, ...]
-    """In the order of the opening's answers. The paragraphs of the chosen one are all of step 5."""
+    """The replies in the order of the opening's answers. The chosen one's paragraphs are all of step 5."""
     interview: tuple[str, ...]
     too_simple: str
     problems: tuple[str, ...]
@@ -126,7 +126,7 @@ class LessonOutcome(_Document, frozen=True, kw_only=True):
 
 
 class Row(_Document, frozen=True, kw_only=True):
-    """A fact of two runs."""
+    """One fact, compared between two runs."""
 
     title: str
     first: str
@@ -135,7 +135,7 @@ class Row(_Document, frozen=True, kw_only=True):
 
 
 class SideBySide(_Document, frozen=True, kw_only=True):
-    """Step 6."""
+    """Step 6, which compares two runs that differ in one setting."""
 
     heading: Row
     """The setting's title, and the label of its value in each run."""

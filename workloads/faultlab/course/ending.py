@@ -10,7 +10,7 @@ from faultlab.course.sandbox.challenges import challenge_named
 
 
 def suggestions(ending: Ending) -> Iterator[Suggestion]:
-    """One for each part that the ending has. It must have been validated."""
+    """Yields a suggestion for each field of the ending that is set. The ending must have been validated."""
     if ending.task:
         yield Suggestion(
             kind="task",

@@ -1,4 +1,4 @@
-"""What can go wrong with a lesson."""
+"""The errors of the course."""
 
 
 class CourseError(ValueError):

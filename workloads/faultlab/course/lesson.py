@@ -23,7 +23,7 @@ class _Table(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 
 
 class Conditional(_Table, frozen=True, kw_only=True):
-    """A paragraph that is shown only if its condition holds."""
+    """A paragraph that is shown only if its condition is true."""
 
     when: Condition
     text: Text
@@ -34,14 +34,14 @@ Passages = Annotated[tuple[Passage, ...], Meta(min_length=1, max_length=12)]
 
 
 class Picture(_Table, frozen=True, kw_only=True):
-    """The situation, drawn before there is any run."""
+    """The diagram of the situation, drawn before there is any run."""
 
     members: Annotated[tuple[Member, ...], Meta(min_length=1, max_length=12)]
     cut: tuple[tuple[str, str], ...] = ()
 
 
 class Live(_Table, frozen=True, kw_only=True):
-    """The same on real processes: `faultlab run SCENARIO --set ...`."""
+    """The same experiment on real processes: `faultlab run SCENARIO --set ...`."""
 
     scenario: Line
     set: tuple[Text, ...] = ()
@@ -50,7 +50,10 @@ class Live(_Table, frozen=True, kw_only=True):
 
 
 class LiveChange(_Table, frozen=True, kw_only=True):
-    """Its `set` is added to the lesson's. With another `scenario`, it replaces the lesson's."""
+    """How a choice changes the live run.
+
+    Its `set` is added to the lesson's. If it names another `scenario`, its `set` replaces the lesson's.
+    """
 
     scenario: str = ""
     set: tuple[Text, ...] = ()
@@ -61,16 +64,16 @@ class Choice(_Table, frozen=True, kw_only=True):
 
     value: Value
     label: Annotated[str, Meta(min_length=1, max_length=40)]
-    """For the reader: it stands for the setting's placeholder, and heads a column of the comparison."""
+    """The text that replaces the setting's placeholder, and heads a column of the comparison."""
     simulated: dict[str, Any] = {}
     """Merged into the lesson's `simulated`, table by table. A list replaces a list."""
     live: LiveChange = LiveChange()
     picture: Picture | None = None
-    """Replaces the lesson's, if this value changes who takes part."""
+    """Replaces the lesson's diagram, if this value changes who takes part."""
 
 
 class Setting(_Table, frozen=True, kw_only=True):
-    """Something that a student may change. `$name` in `simulated` and in `live.set` stands for its value."""
+    """Something that a student may change. Its value replaces `$name` in `simulated` and in `live.set`."""
 
     name: Annotated[str, Meta(pattern="^[a-z][a-z0-9_]{0,31}$")]
     title: Line
@@ -78,7 +81,10 @@ class Setting(_Table, frozen=True, kw_only=True):
     """The first is the default."""
 
     def choice(self, value: Value) -> Choice:
-        """The choice with this value, which may be spelled as on a command line. Raises CourseError."""
+        """Returns the choice with this value, which may be spelled as on a command line.
+
+        Raises CourseError.
+        """
         for choice in self.values:
             if spelled(choice.value) == spelled(value):
                 return choice
@@ -87,7 +93,7 @@ class Setting(_Table, frozen=True, kw_only=True):
 
 
 class Answer(_Table, frozen=True, kw_only=True):
-    """An answer, which is right if its condition holds."""
+    """An answer, which is right if its condition is true."""
 
     text: Line
     when: Condition
@@ -120,7 +126,7 @@ class Observation(_Table, frozen=True, kw_only=True):
 
 
 class Explanation(_Table, frozen=True, kw_only=True):
-    """Step 5."""
+    """Step 5: the explanation of the run's result."""
 
     result: Passages
     """What happened instead, or as expected: it continues the paragraph `You expected ...`."""
@@ -140,7 +146,7 @@ class Comparison(_Table, frozen=True, kw_only=True):
 
 
 class Interview(_Table, frozen=True, kw_only=True):
-    """Step 7."""
+    """Step 7: how to explain the lesson's idea in an interview."""
 
     say: tuple[Text, Text, Text]
     too_simple: Text
@@ -152,13 +158,13 @@ class Reading(_Table, frozen=True, kw_only=True):
     author: Line
     title: Line
     section: Line
-    """As it follows the title in a citation: `section 5.2, “Leader election”`."""
+    """The text that follows the title in a citation: `section 5.2, “Leader election”`."""
     url: Annotated[str, Meta(max_length=500)] = ""
     """Only https."""
 
 
 class Ending(_Table, frozen=True, kw_only=True):
-    """Where to go after the lesson. Each part is optional."""
+    """Where to go after the lesson. Each field is optional."""
 
     task: Annotated[str, Meta(max_length=800)] = ""
     """A short exercise to do on paper or with the lesson's settings. Plain text, without placeholders."""
@@ -178,16 +184,16 @@ class Lesson(_Table, frozen=True, kw_only=True):
     """One file of `lessons/`."""
 
     name: str = ""
-    """That of the file, which does not repeat it."""
+    """The name of the lesson's file. The file itself does not repeat it."""
     title: Annotated[str, Meta(min_length=1, max_length=60)]
     chapter: str
     order: int
-    """Within the chapter."""
+    """The lesson's position within its chapter."""
     covers: Annotated[tuple[str, ...], Meta(min_length=1, max_length=12)]
     """Headings of `outline.toml`."""
     minutes: Annotated[int, Meta(ge=5, le=10)] = 6
     situation: Passages
-    """Its paragraphs know only settings."""
+    """The opening paragraphs. They can refer only to settings."""
     picture: Picture
     seed: Annotated[int, Meta(ge=0)] = 1
     simulated: dict[str, Any] | None = None
@@ -196,7 +202,7 @@ class Lesson(_Table, frozen=True, kw_only=True):
     not_live: str = ""
     """Why only the simulator can do this, if there is no `live`."""
     settings: Annotated[tuple[Setting, ...], Meta(min_length=1, max_length=4)]
-    """The first is that of step 6."""
+    """The first setting is the one that step 6 changes."""
     prediction: Prediction
     observation: Observation
     explanation: Explanation
@@ -205,27 +211,33 @@ class Lesson(_Table, frozen=True, kw_only=True):
     ending: Ending = Ending()
 
     def resolve(self, given: Mapping[str, Value] | None = None) -> dict[str, Value]:
-        """A value for each setting: the given one, or else the default. Raises CourseError."""
+        """Returns a value for each setting: the given one, or else the default. Raises CourseError."""
         return {name: choice.value for name, choice in self.choices(given).items()}
 
     def choices(self, given: Mapping[str, Value] | None = None) -> dict[str, Choice]:
-        """As `resolve`, with what each value changes."""
+        """Returns the choice for each setting: the given one, or else the default. Raises CourseError."""
         given = given or {}
         names = [setting.name for setting in self.settings]
         for name in given:
             if name not in names:
                 raise CourseError(f"{self.name} has no setting {name!r}; it has: {', '.join(names)}")
-        return {each.name: each.choice(given.get(each.name, each.values[0].value)) for each in self.settings}
+        return {
+            setting.name: setting.choice(given.get(setting.name, setting.values[0].value))
+            for setting in self.settings
+        }
 
     def other(self, given: Mapping[str, Value] | None = None) -> dict[str, Value]:
-        """The settings of step 6's run: the first setting has its second value, or else its default again."""
+        """Returns the settings of step 6's run, in which the first setting is changed.
+
+        That setting gets its second value if it had the default, and otherwise the default.
+        """
         settings = self.resolve(given)
         changed = self.settings[0]
         is_default = settings[changed.name] == changed.values[0].value
         return settings | {changed.name: changed.values[1 if is_default else 0].value}
 
     def experiment(self, given: Mapping[str, Value] | None = None) -> dict[str, Any]:
-        """`simulated` with these settings. Raises CourseError."""
+        """Returns the `simulated` table with these settings applied. Raises CourseError."""
         if self.simulated is None:
             raise CourseError(f"{self.name} is about real servers, which the simulator does not have")
         table = self.simulated
@@ -234,7 +246,7 @@ class Lesson(_Table, frozen=True, kw_only=True):
         return dict(_substituted(table, {f"${name}": value for name, value in self.resolve(given).items()}))
 
     def scenario(self, given: Mapping[str, Value] | None = None) -> Live:
-        """`live` with these settings. Raises CourseError."""
+        """Returns `live` with these settings applied. Raises CourseError."""
         if self.live is None:
             raise CourseError(f"{self.name} runs only in the simulator. {self.not_live}")
         name, changes = self.live.scenario, self.live.set
@@ -244,12 +256,12 @@ class Lesson(_Table, frozen=True, kw_only=True):
             changes += choice.live.set
         values = {setting: spelled(value) for setting, value in self.resolve(given).items()}
         return Live(
-            scenario=name, set=tuple(string.Template(each).safe_substitute(values) for each in changes)
+            scenario=name, set=tuple(string.Template(change).safe_substitute(values) for change in changes)
         )
 
 
 def spelled(value: Value) -> str:
-    """A setting's value as a command line and a link have it."""
+    """Formats a setting's value as it is written on a command line and in a link."""
     if isinstance(value, bool):
         return "true" if value else "false"
     return str(value).removesuffix(".0") if isinstance(value, float) else str(value)
@@ -264,8 +276,9 @@ def _merged(table: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, A
 
 
 def _substituted(data: Any, values: Mapping[str, Value]) -> Any:
+    """Copies nested tables and lists, and replaces each string that is a key of `values`."""
     if isinstance(data, dict):
-        return {key: _substituted(each, values) for key, each in data.items()}
+        return {key: _substituted(value, values) for key, value in data.items()}
     if isinstance(data, list):
-        return [_substituted(each, values) for each in data]
+        return [_substituted(element, values) for element in data]
     return values.get(data, data) if isinstance(data, str) else data

@@ -15,11 +15,14 @@ Tone = Literal["plain", "main", "good", "warn", "bad"]
 """A colour. The text must say the same, because not everybody sees it."""
 
 MOST_COLUMNS = 5
-"""Of logs that are drawn side by side. More do not fit on a phone, and appear only where logs differ."""
+"""The limit for logs that are drawn side by side.
+
+More columns do not fit on a phone, and appear only where logs differ.
+"""
 
 
 class Part(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="camel"):
-    """A part of a run's document."""
+    """The base class of the structs that make up a run's JSON document."""
 
 
 class _Panel(Part, frozen=True, kw_only=True, tag_field="kind"):
@@ -33,12 +36,12 @@ class Cell(Part, frozen=True, kw_only=True):
 
     text: str = ""
     detail: str = ""
-    """Smaller, below the text."""
+    """Smaller text below the main text."""
     tone: Tone = "plain"
     share: float | None = None
-    """From 0 to 1, drawn as a bar."""
+    """A fraction from 0 to 1, drawn as a bar."""
     ticking: bool = False
-    """It changes with time alone, like a timer, so its changes are not marked."""
+    """Whether the value changes with time alone, like a timer, so that its changes are not marked."""
 
 
 class Row(Part, frozen=True, kw_only=True):
@@ -77,13 +80,13 @@ class Log(Part, frozen=True, kw_only=True):
 
 
 class Logs(_Panel, frozen=True, kw_only=True, tag="logs"):
-    """Logs side by side. Entries with the same `first` share a column; `aligned` arranges that."""
+    """Logs side by side. Entries with the same `first` share a column; `align_logs` arranges that."""
 
     logs: tuple[Log, ...]
 
 
 class Vote(Part, frozen=True, kw_only=True):
-    """One member's part in a quorum."""
+    """One member's answer in a quorum."""
 
     member: str
     answer: Literal["yes", "no", "none"]
@@ -111,13 +114,13 @@ class Quorums(_Panel, frozen=True, kw_only=True, tag="quorums"):
 
 
 class Arc(Part, frozen=True, kw_only=True):
-    """A part of a ring. Places on it go from 0 to 1."""
+    """A section of a ring. Positions on the ring go from 0 to 1."""
 
     start: float
     end: float
     owner: str
     moved: bool = False
-    """It had another owner when the run began."""
+    """Whether the section had another owner when the run began."""
 
 
 class Ring(_Panel, frozen=True, kw_only=True, tag="ring"):
@@ -126,7 +129,7 @@ class Ring(_Panel, frozen=True, kw_only=True, tag="ring"):
     owners: tuple[str, ...]
     arcs: tuple[Arc, ...]
     keys: tuple[float, ...] = ()
-    """The place of each key."""
+    """The position of each key on the ring."""
 
 
 class Statement(Part, frozen=True, kw_only=True):
@@ -161,7 +164,7 @@ class Cycle(_Panel, frozen=True, kw_only=True, tag="cycle"):
 
 
 class Span(Part, frozen=True, kw_only=True):
-    """A stretch of a time line, in seconds from its beginning. A single moment starts and ends at once."""
+    """A stretch of a time line, in seconds from its beginning. An instant has the same start and end."""
 
     start: float
     end: float
@@ -177,7 +180,7 @@ class Lane(Part, frozen=True, kw_only=True):
 
 
 class Timeline(_Panel, frozen=True, kw_only=True, tag="timeline"):
-    """What has happened so far in a part of the run, on one axis."""
+    """What has happened so far in a period of the run, on one axis."""
 
     seconds: float
     """The length of the axis."""
@@ -189,23 +192,23 @@ Panel = Table | Logs | Quorums | Ring | Schedule | Cycle | Timeline
 
 
 def row(name: str, *cells: Cell | str) -> Row:
-    """Returns a row in which a string stands for a plain cell."""
+    """Returns a row in which each string becomes a plain cell."""
     return Row(name=name, cells=tuple(Cell(text=cell) if isinstance(cell, str) else cell for cell in cells))
 
 
 def votes(members: Iterable[str], answers: Mapping[str, bool]) -> tuple[Vote, ...]:
     """Returns a vote for each member, given the answers of those that have answered."""
-    found = []
+    result: list[Vote] = []
     for member in members:
         if member in answers:
-            found.append(Vote(member=member, answer="yes" if answers[member] else "no"))
+            result.append(Vote(member=member, answer="yes" if answers[member] else "no"))
         else:
-            found.append(Vote(member=member, answer="none"))
-    return tuple(found)
+            result.append(Vote(member=member, answer="none"))
+    return tuple(result)
 
 
 def aligned(logs: Sequence[Log]) -> tuple[Log, ...]:
-    """Folds logs of single entries into shared columns, about MOST_COLUMNS of them.
+    """Folds logs of single entries into shared columns, about MAX_COLUMNS of them.
 
     Entries share a column only if no log ends, or changes its term or `settled`, between them. So folding
     hides what the entries say, but never where the logs differ. The latest entries are unfolded first.
@@ -229,8 +232,9 @@ def aligned(logs: Sequence[Log]) -> tuple[Log, ...]:
 
 
 def _folded(entries: Sequence[Entry], spans: Iterable[tuple[int, int]]) -> tuple[Entry, ...]:
+    """Returns one entry for each (first, last) span of indexes that the log has."""
     by_index = {entry.first: entry for entry in entries}
-    folded = []
+    folded: list[Entry] = []
     for first, last in spans:
         if first == last and first in by_index:
             folded.append(by_index[first])

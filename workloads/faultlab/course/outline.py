@@ -16,7 +16,7 @@ class Chapter(msgspec.Struct, frozen=True):
 
 
 class Outline(msgspec.Struct, frozen=True):
-    """What `outline.toml` holds."""
+    """The content of `outline.toml`."""
 
     first_path: tuple[str, ...]
     chapters: tuple[Chapter, ...]
@@ -24,6 +24,6 @@ class Outline(msgspec.Struct, frozen=True):
 
 @functools.cache
 def outline() -> Outline:
-    """The course's outline."""
+    """Reads the course's outline, once."""
     text = Path(__file__).with_suffix(".toml").read_text(encoding="utf-8")
     return msgspec.convert(tomllib.loads(text), Outline)

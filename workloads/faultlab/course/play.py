@@ -22,7 +22,7 @@ from faultlab.course.documents import (
 )
 from faultlab.course.ending import suggestions
 from faultlab.course.errors import MissingFact
-from faultlab.course.lesson import Answer, Expectation, Lesson, Passage, spelled
+from faultlab.course.lesson import Answer, Expectation, Lesson, Passage, Setting, spelled
 from faultlab.course.outline import outline
 from faultlab.course.run import Run, Value
 
@@ -34,25 +34,21 @@ _LOOK_LIVE: Final = "Go to the last step, which shows what the lab measured."
 
 
 def contents() -> Contents:
-    """The chapters in the guide's order."""
+    """Returns the table of contents, with the chapters in the guide's order."""
     lessons = [catalogue.decode(catalogue.FOLDER / f"{name}.toml") for name in catalogue.names()]
     lessons.sort(key=lambda lesson: lesson.order)
-    chapters = tuple(
-        Section(
-            name=chapter.name,
-            title=chapter.title,
-            lessons=tuple(_entry(lesson) for lesson in lessons if lesson.chapter == chapter.name),
-        )
-        for chapter in outline().chapters
-    )
+    chapters: list[Section] = []
+    for chapter in outline().chapters:
+        entries = tuple(_entry(lesson) for lesson in lessons if lesson.chapter == chapter.name)
+        chapters.append(Section(name=chapter.name, title=chapter.title, lessons=entries))
     names = {lesson.name for lesson in lessons}
     return Contents(
-        first_path=tuple(name for name in outline().first_path if name in names), chapters=chapters
+        first_path=tuple(name for name in outline().first_path if name in names), chapters=tuple(chapters)
     )
 
 
 def opening(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Opening:
-    """The lesson before any run. Raises CourseError for a setting that it does not offer."""
+    """Returns what a player shows before any run. Raises CourseError for a setting that is not offered."""
     reader = _Reader()
     reader.know(lesson, settings or {}, {})
     changed = (choice.picture for choice in lesson.choices(settings).values() if choice.picture)
@@ -60,7 +56,7 @@ def opening(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Open
     return Opening(
         name=lesson.name,
         title=lesson.title,
-        chapter=next(each.title for each in outline().chapters if each.name == lesson.chapter),
+        chapter=next(chapter.title for chapter in outline().chapters if chapter.name == lesson.chapter),
         minutes=lesson.minutes,
         source=_source(lesson),
         situation=reader.paragraphs(lesson.situation),
@@ -70,17 +66,7 @@ def opening(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Open
         cut=picture.cut,
         question=reader.text(lesson.prediction.question),
         answers=tuple(reader.text(answer.text) for answer in lesson.prediction.answers),
-        controls=tuple(
-            Control(
-                name=setting.name,
-                title=setting.title,
-                options=tuple(
-                    Option(value=each.value, spelled=spelled(each.value), label=each.label)
-                    for each in setting.values
-                ),
-            )
-            for setting in lesson.settings
-        ),
+        controls=tuple(_build_control(setting) for setting in lesson.settings),
         settings=lesson.resolve(settings),
         seed=lesson.seed,
         invitation=reader.text(lesson.comparison.invitation),
@@ -91,8 +77,16 @@ def opening(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Open
     )
 
 
+def _build_control(setting: Setting) -> Control:
+    options = tuple(
+        Option(value=choice.value, spelled=spelled(choice.value), label=choice.label)
+        for choice in setting.values
+    )
+    return Control(name=setting.name, title=setting.title, options=options)
+
+
 def command(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> str:
-    """The command that takes the lesson with these settings."""
+    """Returns the `faultlab learn` command that starts the lesson with these settings."""
     words = ["faultlab", "learn", lesson.name]
     defaults = lesson.resolve()
     for name, value in lesson.resolve(settings).items():
@@ -102,17 +96,17 @@ def command(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> str:
 
 
 def outcome(lesson: Lesson, run: Run) -> LessonOutcome:
-    """Which answers this run makes right, and the explanation for each."""
+    """Returns which answers this run makes right, and the explanation for each."""
     reader = _Reader()
     reader.know(lesson, run.settings, run.facts)
     observed = reader.right_answer("observation", lesson.observation.answers)
     predicted = reader.right_answer("prediction", lesson.prediction.answers)
     # The lesson's own hint names the people and steps of its simulated run.
-    look = _LOOK_LIVE if lesson.simulated and run.origin == "live" else lesson.observation.look
+    hint = _LOOK_LIVE if lesson.simulated and run.origin == "live" else lesson.observation.look
     return LessonOutcome(
         question=reader.text(lesson.observation.question),
         observations=tuple(
-            _observation(reader, look, answer, observed) for answer in lesson.observation.answers
+            _observation(reader, hint, answer, observed) for answer in lesson.observation.answers
         ),
         predictions=tuple(
             _explanation(reader, lesson, answer, predicted) for answer in lesson.prediction.answers
@@ -126,11 +120,15 @@ def outcome(lesson: Lesson, run: Run) -> LessonOutcome:
 def side_by_side(lesson: Lesson, run: Run, other: Run) -> SideBySide:
     """Compares two runs that differ in the lesson's first setting."""
     setting = lesson.settings[0]
-    places = [setting.values.index(lesson.choices(each.settings)[setting.name]) for each in (run, other)]
-    swapped = places[0] > places[1]
+    indexes = [
+        setting.values.index(lesson.choices(compared.settings)[setting.name]) for compared in (run, other)
+    ]
+    swapped = indexes[0] > indexes[1]
     reader = _Reader()
-    for prefix, each in zip(("first.", "second."), (other, run) if swapped else (run, other), strict=True):
-        reader.know(lesson, each.settings, each.facts, prefix)
+    for prefix, compared in zip(
+        ("first.", "second."), (other, run) if swapped else (run, other), strict=True
+    ):
+        reader.know(lesson, compared.settings, compared.facts, prefix)
     return SideBySide(
         heading=reader.row(setting.title, setting.name),
         swapped=swapped,
@@ -141,7 +139,7 @@ def side_by_side(lesson: Lesson, run: Run, other: Run) -> SideBySide:
 
 
 class _Reader:
-    """Reads a lesson's conditions and texts with the values that it knows, and notes what is missing."""
+    """Evaluates a lesson's conditions and fills its texts from known values, and notes which are missing."""
 
     def __init__(self) -> None:
         self._values: dict[str, Value] = {}
@@ -151,6 +149,7 @@ class _Reader:
     def know(
         self, lesson: Lesson, settings: Mapping[str, Value], measured: Mapping[str, Value], prefix: str = ""
     ) -> None:
+        """Adds a run's facts and settings, each under its name with `prefix` in front."""
         for name, value in measured.items():
             if fact := facts.declared().get(name):
                 self._values[prefix + name] = value
@@ -167,6 +166,7 @@ class _Reader:
             return False
 
     def right_answer(self, field: str, answers: Sequence[Answer]) -> Answer | None:
+        """Returns the only answer whose condition is true. If there is not exactly one, notes a problem."""
         right = [answer for answer in answers if self.holds(answer.when)]
         if len(right) == 1:
             return right[0]
@@ -174,15 +174,15 @@ class _Reader:
         return None
 
     def text(self, text: str) -> str:
-        """A text that must be shown, even with a gap."""
+        """Fills a text that must be shown. A missing fact appears as "(not measured)"."""
         gaps = dict.fromkeys(sorted(texts.names_in(text) - self._values.keys()), f"({NOT_MEASURED})")
         for name in gaps:
             self._lacks(name)
         return texts.fill(text, self._values | gaps, self._shown | gaps)
 
     def paragraphs(self, passages: Iterable[Passage]) -> tuple[str, ...]:
-        """Those whose conditions hold, and whose facts were measured."""
-        paragraphs = []
+        """Fills the passages whose conditions are true. Those with a missing fact are left out."""
+        paragraphs: list[str] = []
         for passage in passages:
             when, text = ("", passage) if isinstance(passage, str) else (passage.when, passage.text)
             try:
@@ -232,7 +232,11 @@ def _explanation(reader: _Reader, lesson: Lesson, answer: Expectation, right: An
 
 
 def _objection(reader: _Reader, answer: Expectation) -> list[str]:
-    """It quotes the answer, or its "that" would seem to mean the result, which comes just before it."""
+    """Returns the paragraphs that explain why an answer is wrong.
+
+    The first quotes the answer. Otherwise a "that" in it would seem to mean the result, which comes just
+    before.
+    """
     paragraphs = list(reader.paragraphs(answer.if_wrong))
     if paragraphs:
         paragraphs[0] = f"Why not “{reader.text(answer.text).removesuffix('.')}”? {paragraphs[0]}"

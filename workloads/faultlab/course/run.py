@@ -8,7 +8,7 @@ from faultlab.course.mechanism import Panel, Part
 from faultlab.course.mechanism import Tone as Tone
 
 Value = bool | int | float | str
-"""Of a fact or a setting."""
+"""The value of a fact or a setting."""
 
 
 class Member(Part, frozen=True, kw_only=True):
@@ -16,7 +16,7 @@ class Member(Part, frozen=True, kw_only=True):
 
     name: str
     role: str = ""
-    """In the protocol's own word, such as `leader` or `acceptor`. Clients have the role `client`."""
+    """The role in the protocol's own word, such as `leader` or `acceptor`. Clients have the role `client`."""
     caption: str = ""
     """What matters of its state, in at most 16 characters: `term 3`, `x = 7`."""
     tone: Tone = "plain"
@@ -33,7 +33,7 @@ class Message(Part, frozen=True, kw_only=True):
 
 
 class Step(Part, frozen=True, kw_only=True):
-    """One moment of a run. It holds the whole picture, so a student can step back as well as forward."""
+    """One step of a run. It contains the whole state, so a student can step back as well as forward."""
 
     at_ms: float
     text: str
@@ -45,7 +45,7 @@ class Step(Part, frozen=True, kw_only=True):
     state: tuple[Panel, ...] = ()
     """What the members know after the step. Runs of earlier releases have none."""
     routine: bool = False
-    """It happens all the time, like a heartbeat, so a player may fold it."""
+    """Whether this happens all the time, like a heartbeat, so that a player may fold it."""
 
 
 class Series(Part, frozen=True, kw_only=True):
@@ -53,7 +53,7 @@ class Series(Part, frozen=True, kw_only=True):
 
     title: str
     points: tuple[tuple[float, float], ...]
-    """Each as milliseconds and value."""
+    """The points as (milliseconds, value)."""
 
 
 class Run(Part, frozen=True, kw_only=True):
@@ -69,6 +69,6 @@ class Run(Part, frozen=True, kw_only=True):
     hash: str = ""
     """The simulator's hash of all events."""
     programs: dict[str, str] = msgspec.field(default_factory=dict)
-    """By the name of each system, its real servers with their versions."""
+    """The real servers of each system, with their versions, by the system's name."""
     command: str = ""
-    """Runs the same on real processes."""
+    """The command that runs the same experiment on real processes."""

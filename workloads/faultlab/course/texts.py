@@ -21,20 +21,23 @@ _SUFFIXES: Final = {"percent": " %", "per_second": " a second", "times": " times
 
 
 def names_in(text: str) -> set[str]:
-    """The names of its placeholders. Raises CourseError if one is malformed."""
+    """Returns the names of a text's placeholders. Raises CourseError if one is malformed."""
     try:
-        parts = list(string.Formatter().parse(text))
+        segments = list(string.Formatter().parse(text))
     except ValueError as error:
         raise CourseError(f"{error}; write a brace of the text twice") from error
-    for _, name, words, conversion in parts:
+    for _, name, words, conversion in segments:
         if name == "" or conversion or (words and words.count("/") != 1):
             raise CourseError(f"the placeholder of `{name}` is neither {{name}} nor {{name:one/many}}")
-    return {name for _, name, _, _ in parts if name}
+    return {name for _, name, _, _ in segments if name}
 
 
 def fill(text: str, values: Mapping[str, Value], shown: Mapping[str, str]) -> str:
-    """The text on one line, with each name as `shown` has it. Raises MissingFact."""
-    filled = []
+    """Fills a text's placeholders and puts it on one line. Raises MissingFact.
+
+    `formatted` has the text for a plain placeholder, and `values` decides between two words.
+    """
+    filled: list[str] = []
     for literal, name, words, _ in string.Formatter().parse(text):
         filled.append(literal)
         if name is None:
@@ -46,7 +49,7 @@ def fill(text: str, values: Mapping[str, Value], shown: Mapping[str, str]) -> st
 
 
 def show(value: Value, unit: Unit) -> str:
-    """A value for a reader, with its unit."""
+    """Formats a value for a reader, with its unit."""
     if isinstance(value, str):
         return value
     if unit == "flag" or isinstance(value, bool):
@@ -64,16 +67,17 @@ def show(value: Value, unit: Unit) -> str:
 
 
 def duration(ms: float) -> str:
-    """`40 ms`, or from half a second on `0.9 s`."""
+    """Formats milliseconds like `40 ms`, or from half a second on like `0.9 s`."""
     return f"{_number(ms)} ms" if abs(ms) < 500 else f"{ms / 1000:,.1f}".removesuffix(".0") + " s"
 
 
 def _with_words(value: Value, words: str) -> str:
+    """Fills a placeholder such as `write/writes` or `?was/were`. See the module's table."""
     one, many = words.removeprefix("?").split("/")
     word = one if value == 1 else many
     return word if isinstance(value, bool) or words.startswith("?") else f"{show(value, 'count')} {word}"
 
 
 def _number(value: float) -> str:
-    """Whole from 10 on, and two significant digits below, so that a little never reads as nothing."""
+    """Formats a number: whole from 10 on, and with two significant digits below, so that little is not 0."""
     return f"{value:,.0f}" if abs(value) >= 10 else f"{value:.2g}"

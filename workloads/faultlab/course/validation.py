@@ -3,6 +3,7 @@
 import difflib
 import re
 from collections.abc import Collection, Iterator
+from itertools import chain, product
 from typing import Final
 
 from faultlab.course import conditions, facts, sandbox, texts
@@ -19,7 +20,7 @@ _HTTPS_URL: Final = re.compile(r"https://[A-Za-z0-9][A-Za-z0-9.-]*(:[0-9]{1,5})?
 
 
 def mistakes(lesson: Lesson) -> list[str]:
-    """Each as `field: what is wrong`."""
+    """Returns a lesson's mistakes, each as `field: what is wrong`."""
     return [
         *_of_place(lesson),
         *_of_settings(lesson),
@@ -31,8 +32,8 @@ def mistakes(lesson: Lesson) -> list[str]:
 
 def _of_place(lesson: Lesson) -> Iterator[str]:
     chapters = outline().chapters
-    yield from _unknown("chapter", [lesson.chapter], [each.name for each in chapters], "chapter")
-    headings = [heading for chapter in chapters for heading in chapter.headings]
+    yield from _unknown("chapter", [lesson.chapter], [chapter.name for chapter in chapters], "chapter")
+    headings = list(chain.from_iterable(chapter.headings for chapter in chapters))
     yield from _unknown("covers", lesson.covers, headings, "heading in outline.toml")
     if (lesson.live is None) != bool(lesson.not_live):
         yield "live: give either `live` or, in `not_live`, the reason why there is none"
@@ -52,27 +53,29 @@ def _of_settings(lesson: Lesson) -> Iterator[str]:
 
 def _of_picture(lesson: Lesson) -> Iterator[str]:
     for field, picture in _pictures(lesson):
-        ends = [end for link in picture.cut for end in link]
+        ends = list(chain.from_iterable(picture.cut))
         yield from _unknown(f"{field}.cut", ends, [member.name for member in picture.members], "member")
 
 
 def _pictures(lesson: Lesson) -> Iterator[tuple[str, Picture]]:
     yield "picture", lesson.picture
     for index, setting in enumerate(lesson.settings):
-        for place, choice in enumerate(setting.values):
+        for choice_index, choice in enumerate(setting.values):
             if choice.picture:
-                yield f"settings[{index}].values[{place}].picture", choice.picture
+                yield f"settings[{index}].values[{choice_index}].picture", choice.picture
 
 
 def _of_texts(lesson: Lesson) -> Iterator[str]:
     settings = {setting.name for setting in lesson.settings}
-    of_a_run = settings | facts.declared().keys()
-    of_both = {f"{run}.{name}" for run in ("first", "second") for name in of_a_run}
+    run_names = settings | facts.declared().keys()
+    comparison_names = {f"{run}.{name}" for run, name in product(("first", "second"), run_names)}
     for field, passages in _before_the_run(lesson):
         yield from _of_passages(field, passages, settings, "setting (facts come only after the run)")
     for field, passages in _after_the_run(lesson):
-        yield from _of_passages(field, passages, of_a_run, "fact or setting")
-    yield from _of_passages("comparison.texts", lesson.comparison.texts, of_both, "first.NAME or second.NAME")
+        yield from _of_passages(field, passages, run_names, "fact or setting")
+    yield from _of_passages(
+        "comparison.texts", lesson.comparison.texts, comparison_names, "first.NAME or second.NAME"
+    )
     yield from _unknown("comparison.facts", lesson.comparison.facts, facts.declared(), "fact")
 
 
@@ -139,6 +142,5 @@ def _unknown(field: str, names: Collection[str], known: Collection[str], kind: s
     for name in names:
         if name not in known:
             close = difflib.get_close_matches(name, known, n=1)
-            yield f"{field}: {name!r} is not a known {kind}" + (
-                f"; did you mean {close[0]!r}?" if close else ""
-            )
+            suggestion = f"; did you mean {close[0]!r}?" if close else ""
+            yield f"{field}: {name!r} is not a known {kind}{suggestion}"

@@ -4,11 +4,12 @@ from typing import Final, NamedTuple
 
 
 class WayIn(NamedTuple):
-    """Something to do first."""
+    """One suggested first step for a newcomer."""
 
     name: str
     title: str
     takes: str
+    """How long it takes, in words."""
     text: str
     command: str
 

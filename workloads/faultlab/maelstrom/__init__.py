@@ -4,5 +4,5 @@ The protocol and the workloads were designed by Kyle Kingsbury for Maelstrom, an
 Fly.io for Gossip Glomers. This is an independent implementation.
 
 `run` drives a `workloads` file through the `router`, in real time with `processes` or in virtual time with
-any other host. What that leaves is a `record`, which `judge` turns into findings.
+any other host. The result is a `record`, which `judge` turns into findings.
 """

@@ -7,7 +7,7 @@ from faultlab.maelstrom.options import Bounds, Options, numbered
 
 
 class Challenge(NamedTuple):
-    """Passed when each of its runs is."""
+    """A challenge, which is passed if each of its runs passes."""
 
     title: str
     runs: tuple[Options, ...]

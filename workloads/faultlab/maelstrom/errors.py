@@ -1,4 +1,4 @@
-"""What can end a test before its time. Each message is one sentence that says what to do."""
+"""The errors that end a test early. Each message is one sentence that says what to do."""
 
 from collections.abc import Sequence
 

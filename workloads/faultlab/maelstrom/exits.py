@@ -15,9 +15,10 @@ _WINDOWS_LINES: Final = "its lines end as on Windows; save it with LF line endin
 _UTF8_MARK: Final = b"\xef\xbb\xbf"
 _UTF16_SCRIPTS: Final = (b"\xff\xfe#\0!\0", b"\xfe\xff\0#\0!")
 _CARRIAGE_RETURN: Final = re.compile(rb"(\\r|\^M|\r)\S{0,3}: .*(not found|No such file|bad interpreter)")
-"""How `env` and the shells complain of a name that ends in one."""
+"""Matches how `env` and the shells complain about a name that ends in a carriage return."""
 _RECENT_NS: Final = 2 * SECOND
-"""An error that was logged longer before the exit, and followed by other lines, did not cause it."""
+"""An error that was logged longer than this before the exit, and followed by other lines, did not cause it.
+"""
 _SIGNALS: Final = {
     "SIGSEGV": "a crash: an invalid memory access, or a stack overflow",
     "SIGBUS": "a crash: an invalid memory access",
@@ -30,7 +31,9 @@ _SIGNALS: Final = {
 
 
 def flaw_of_script(program: str) -> str | None:
-    """Returns what an editor did to a script that keeps it from starting, and what to do about it."""
+    """Describes an encoding or line ending that keeps a script from starting, with the remedy, or returns
+    None.
+    """
     first = _first_line(program)
     if first.startswith(_UTF16_SCRIPTS):
         return "it is saved as UTF-16; save it as UTF-8, with LF line endings"
@@ -70,14 +73,14 @@ def ended(node: str, code: int | None, log: Log, now_ns: int, *, lacks_its_folde
     last_lines = log.lines(0, now_ns, most=8)
     error = _fatal_error(node, log, last_lines, now_ns)
     if code is None:
-        happened = f"{node} closed its stdin or stdout at {seconds(now_ns)}"
+        message = f"{node} closed its stdin or stdout at {seconds(now_ns)}"
     elif code >= 0:
-        happened = f"{node} exited with code {code} at {seconds(now_ns)}"
+        message = f"{node} exited with code {code} at {seconds(now_ns)}"
     else:
-        happened = f"{node} was ended by {_signal(-code)} at {seconds(now_ns)}"
+        message = f"{node} was ended by {_signal(-code)} at {seconds(now_ns)}"
     advice = ""
     if error:
-        happened += f", after it logged `{error.text}`"
+        message += f", after it logged `{error.text}`"
     elif code is None:
         advice = "Keep both open until the test ends."
     elif any(_CARRIAGE_RETURN.search(line.text[:400]) for line in last_lines):
@@ -85,16 +88,17 @@ def ended(node: str, code: int | None, log: Log, now_ns: int, *, lacks_its_folde
     elif code == 0:
         advice = "A node must keep reading lines from stdin until the test ends it."
     elif not last_lines:
-        happened += ", and logged nothing"
+        message += ", and logged nothing"
     elif code > 0 or code == -signal.SIGABRT:
         # Go's log.Fatal, Python's sys.exit and C's assert write a line with no form to recognize.
-        happened += f", and its log ends with `{excerpt(last_lines[-1].text.strip())}`"
+        message += f", and its log ends with `{excerpt(last_lines[-1].text.strip())}`"
     if code and lacks_its_folder and not advice:
         advice = "Nodes run in an empty folder, so build the program first."
-    return NodeError(node, happened, advice=advice, logged=error)
+    return NodeError(node, message, advice=advice, logged=error)
 
 
 def _fatal_error(node: str, log: Log, last_lines: Sequence[LogLine], now_ns: int) -> LoggedError | None:
+    """Returns the logged error that most likely ended the node, or None."""
     recent = [
         error
         for error in logged_errors(node, log, 0, now_ns)

@@ -10,6 +10,8 @@ from faultlab.maelstrom.tracebacks import LoggedError
 
 
 class Check(NamedTuple):
+    """A question about a run. Its methods build the finding for each possible result."""
+
     name: str
     question: str
 
@@ -24,18 +26,20 @@ class Check(NamedTuple):
 
 
 class Finding(NamedTuple):
+    """The result of one check in one run, with its evidence."""
+
     check: Check
     result: Literal["pass", "fail", "unknown"]
     message: str
     """One sentence without its full stop."""
     operations: Sequence[Operation] = ()
-    """Those that prove a failure."""
+    """The operations that prove a failure."""
     messages: Sequence[Message] | None = None
-    """Those that explain it. None leaves the choice to `scene`."""
+    """The messages that explain a failure. None leaves the choice to `scene`."""
     advice: str = ""
     """Sentences on the cause, only as far as the run has evidence of it."""
     drawing: Sequence[str] = ()
-    """The checker's own picture of the proof, for a fixed-width font."""
+    """The checker's own diagram of the proof, for a fixed-width font."""
     figures: Sequence[Figure] = ()
     remarks: Sequence[str] = ()
     """Sentences on what is suspect, but allowed."""
@@ -44,4 +48,4 @@ class Finding(NamedTuple):
     blamed: Sequence[tuple[str, int]] = ()
     """The nodes that the explanation blames, each with the time at which its log is of interest."""
     lost: Mapping[str, Sequence[int] | Mapping[str, Sequence[int]]] = {}
-    """By node: all values that it lacked in the end, in order. For logs, the offsets by key."""
+    """The values that each node lacked in the end, in order. For logs, the offsets by key."""

@@ -24,7 +24,7 @@ LATENCY_DISTRIBUTIONS: Final = ("constant", "uniform", "exponential")
 
 
 class Bounds(NamedTuple):
-    """What a broadcast must stay under."""
+    """The limits that a broadcast must stay under."""
 
     messages_per_operation: float
     median_latency_ms: int
@@ -63,7 +63,7 @@ class Options:
 
 
 def numbered(count: int) -> tuple[str, ...]:
-    """The names that `--node-count` gives."""
+    """Returns the node names for `--node-count`: n0, n1 and so on."""
     return tuple(f"n{number}" for number in range(count))
 
 
@@ -80,7 +80,7 @@ def node_names(names: Sequence[str]) -> tuple[str, ...]:
 
 
 def share(text: str) -> float:
-    """Reads `--availability`."""
+    """Parses `--availability` as a fraction from 0 to 1. Raises OptionError."""
     if text == "total":
         return 1
     if not re.fullmatch(r"[01]?\.?[0-9]{1,9}", text) or float(text) > 1:
@@ -112,6 +112,6 @@ def validate(options: Options) -> None:
         ("max-txn-length", options.max_txn_length, 1, 100),
         ("max-writes-per-key", options.max_writes_per_key, 1, 100_000),
     ]
-    for name, value, least, most in limits:
-        if not least <= value <= most:
-            raise OptionError(f"--{name} takes {least:,} to {most:,}, not {value:g}")
+    for name, value, minimum, maximum in limits:
+        if not minimum <= value <= maximum:
+            raise OptionError(f"--{name} takes {minimum:,} to {maximum:,}, not {value:g}")

@@ -26,14 +26,14 @@ from faultlab.sim.loop import Loop
 
 MAX_LINE_BYTES: Final = 8 << 20
 MAX_UNREAD_BYTES: Final = 128 << 20
-"""Of input that the nodes together have not read yet."""
+"""The limit on input that the nodes together have not read yet."""
 _READ_BYTES: Final = 1 << 16
 _MAX_LOG_LINE_BYTES: Final = 1 << 20
-"""`on_log` gets a longer line in parts."""
+"""`on_log` gets a longer line in chunks."""
 
 
 def command_of(program: str, arguments: Sequence[str]) -> list[str]:
-    """The command that starts a node from any folder. Raises OptionError if it cannot work."""
+    """Returns a command that starts the node from any folder. Raises OptionError if it cannot work."""
     path = Path(program).expanduser() if program.startswith("~/") else Path(program)
     if not os.path.exists(path):
         if os.sep in program or not (found := shutil.which(program)):
@@ -50,12 +50,14 @@ def command_of(program: str, arguments: Sequence[str]) -> list[str]:
     if path.is_file() and (flaw := flaw_of_script(str(path))):
         raise OptionError(f"--bin {program} cannot be started: {flaw}")
     # Nodes run in a folder of their own, where `--bin python3 node.py` would not find its script.
-    files = [os.path.abspath(each) if os.path.isfile(each) else each for each in arguments]
-    return [os.path.abspath(path), *files]
+    absolute_arguments = [
+        os.path.abspath(argument) if os.path.isfile(argument) else argument for argument in arguments
+    ]
+    return [os.path.abspath(path), *absolute_arguments]
 
 
 class _Child:
-    """One life of a node."""
+    """One process of a node, with its pipes and buffers. A restart makes a new one."""
 
     def __init__(self, name: str, process: "subprocess.Popen[bytes]") -> None:
         assert process.stdin
@@ -78,7 +80,7 @@ class _Child:
 
 
 class Processes:
-    """A `Host`, and a context manager that ends all that it started."""
+    """A `Host` that runs nodes as child processes. As a context manager, it ends all that it started."""
 
     def __init__(self, command: Sequence[str], nodes: Sequence[str]) -> None:
         self.loop = Loop()
@@ -158,7 +160,7 @@ class Processes:
     def advance(self, until_ns: int) -> None:
         loop = self.loop
         while True:
-            # One write to each node in a turn, however many messages it got.
+            # One write to each node per iteration, however many messages it got.
             while self._to_flush:
                 self._flush(self._to_flush.popitem()[1])
             sleep_ns = loop.next_ns(until_ns) - self._now()
@@ -175,6 +177,10 @@ class Processes:
         return time.monotonic_ns() - self._zero_ns
 
     def _flush(self, child: _Child) -> None:
+        """Writes as much queued input as the pipe takes.
+
+        Raises NodeError if the nodes fall too far behind.
+        """
         try:
             del child.unread[: os.write(child.stdin, child.unread)]
         except BlockingIOError:
@@ -186,8 +192,8 @@ class Processes:
         elif child.blocked and not child.unread:
             self._selector.unregister(child.stdin)
         child.blocked = bool(child.unread)
-        if child.blocked and sum(len(each.unread) for each in self._children.values()) > MAX_UNREAD_BYTES:
-            node = max(self._children.values(), key=lambda each: len(each.unread)).name
+        if child.blocked and sum(len(other.unread) for other in self._children.values()) > MAX_UNREAD_BYTES:
+            node = max(self._children.values(), key=lambda other: len(other.unread)).name
             raise NodeError(
                 node,
                 f"the nodes fell {MAX_UNREAD_BYTES >> 20} MiB of messages behind, {node} the most: either it "

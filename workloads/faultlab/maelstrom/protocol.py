@@ -52,7 +52,7 @@ class Answer(NamedTuple):
 
     name: str
     type: Any
-    """As msgspec checks it."""
+    """The type that msgspec checks the field's value against."""
     example: Any
 
 
@@ -86,7 +86,7 @@ class Reply(NamedTuple):
     outcome: Literal["ok", "fail", "info"]
     value: Any = None
     code: int | None = None
-    """That of an error which the node sent."""
+    """The code of the error that the node sent, if any."""
     error: str | None = None
     answered: bool = True
     """False after a timeout, and if the node was down."""
@@ -98,25 +98,26 @@ def bad_line(node: str, line: bytes) -> NodeError:
 
 
 def _flaw(line: bytes) -> str:
+    """Returns a clause that says why a line is not a message, and how to fix it."""
     if line.startswith(codecs.BOM_UTF8):
         return "which begins with a byte order mark: write UTF-8 without one"
     if too_deep(line):
         return f"but {TOO_DEEP}"
     try:
-        found = msgspec.json.decode(line)
+        decoded = msgspec.json.decode(line)
     except ValueError:
         if line.strip() in (b"{", b"["):
             return "which is only the start of a message: print each message on one line, without indentation"
         if b"}{" in line:
             return "which holds several messages: end each with a newline, and lock stdout between threads"
         return "which is not JSON: print only messages to stdout, and everything else to stderr"
-    if not isinstance(found, dict) or not found.keys() & {"src", "dest", "body"}:
+    if not isinstance(decoded, dict) or not decoded.keys() & {"src", "dest", "body"}:
         return 'which is not a message: print {"src": ..., "dest": ..., "body": {...}}, and logs to stderr'
-    if missing := [key for key in ("src", "dest", "body") if key not in found]:
+    if missing := [key for key in ("src", "dest", "body") if key not in decoded]:
         return f"which lacks {listed(missing)}: a message has src, dest and body"
-    if extra := [shown(key, 30) for key in found if key not in Envelope.__struct_fields__]:
+    if extra := [shown(key, 30) for key in decoded if key not in Envelope.__struct_fields__]:
         return f"which has {listed(extra)} beside src, dest and body: put everything else into the body"
-    if not isinstance(found["src"], str):
+    if not isinstance(decoded["src"], str):
         return "whose src is not a name: use the node_id that init gave it"
     return "which is not a message: dest must be a name, body an object, and id an integer or absent"
 
@@ -126,16 +127,16 @@ def read_body(node: str, body: bytes) -> dict[str, Any]:
     if too_deep(body):
         raise NodeError(node, f"{node} sent `{excerpt(body)}`, but {TOO_DEEP}")
     try:
-        found: dict[str, Any] = msgspec.json.decode(body)
+        decoded: dict[str, Any] = msgspec.json.decode(body)
     except ValueError as error:
         raise NodeError(node, f"{node} sent `{excerpt(body)}`, which cannot be read: {error}") from None
-    return found
+    return decoded
 
 
 def read_reply(node: str, rpc: Rpc, body: dict[str, Any]) -> Reply:
     """Checks a reply against the kind of its request. Raises NodeError."""
 
-    def misfit(why: str) -> NodeError:
+    def mismatch_error(why: str) -> NodeError:
         expected = shown(rpc.example_reply | {"in_reply_to": body["in_reply_to"]})
         sentence = f"{node} answered {rpc.type} with {shown(body)}, {why}: a reply looks like {expected}"
         return NodeError(node, sentence)
@@ -144,20 +145,20 @@ def read_reply(node: str, rpc: Rpc, body: dict[str, Any]) -> Reply:
         code = body.get("code")
         if type(code) is not int:
             raise NodeError(node, f"{node} sent the error {shown(body)}: give it an integer code, such as 11")
-        known = CODES.get(code, Code("custom", False))
+        error_code = CODES.get(code, Code("custom", False))
         text = f": {shown(body['text'])}" if body.get("text") else ""
-        outcome: Literal["fail", "info"] = "fail" if known.definite or not rpc.changes else "info"
-        return Reply(outcome, None, code, f"error {code} ({known.name}){text}")
+        outcome: Literal["fail", "info"] = "fail" if error_code.definite or not rpc.changes else "info"
+        return Reply(outcome, None, code, f"error {code} ({error_code.name}){text}")
     if body.get("type") != f"{rpc.type}_ok":
-        raise misfit(f"whose type is not {rpc.type}_ok")
+        raise mismatch_error(f"whose type is not {rpc.type}_ok")
     allowed = {"in_reply_to", "msg_id", *rpc.example_reply}
     if extra := [shown(key, 30) for key in body if key not in allowed]:
-        raise misfit(f"which must not have {listed(extra)}")
+        raise mismatch_error(f"which must not have {listed(extra)}")
     if rpc.answer is None:
         return Reply("ok")
     if rpc.answer.name not in body:
-        raise misfit(f'which lacks "{rpc.answer.name}"')
+        raise mismatch_error(f'which lacks "{rpc.answer.name}"')
     try:
         return Reply("ok", msgspec.convert(body[rpc.answer.name], rpc.answer.type))
     except msgspec.ValidationError as error:
-        raise misfit(f'whose "{rpc.answer.name}" has the wrong form ({error})') from None
+        raise mismatch_error(f'whose "{rpc.answer.name}" has the wrong form ({error})') from None

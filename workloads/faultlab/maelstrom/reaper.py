@@ -26,7 +26,7 @@ class Reaper:
         """`folder` is removed at the end."""
         token = secrets.token_hex(16)
         self.environment = {**os.environ, TOKEN: token}
-        """For the nodes."""
+        """The environment for the nodes, which contains the token."""
         self._process = subprocess.Popen(
             # -P, because a student's own select.py or signal.py may lie in the current folder.
             [sys.executable, "-P", __file__, token, folder],
@@ -37,10 +37,11 @@ class Reaper:
         )
 
     def watch(self, group: int) -> None:
+        """Registers a process group to be killed at the end."""
         self._tell(group)
 
     def forget(self, group: int) -> None:
-        """Its number may soon be another process's."""
+        """Unregisters a process group, because its number may soon belong to another process."""
         self._tell(-group)
 
     def finish(self) -> None:
@@ -54,6 +55,7 @@ class Reaper:
 
 
 def _reap(token: str, folder: str) -> None:
+    """Tracks process groups until stdin closes, then kills them and every process that has the token."""
     groups: set[int] = set()
     for line in sys.stdin:
         if (number := int(line)) > 0:
@@ -63,12 +65,12 @@ def _reap(token: str, folder: str) -> None:
     for group in groups:
         with contextlib.suppress(OSError):
             os.killpg(group, signal.SIGKILL)
-    # One may start another while the list is read.
+    # A process may start another while the list is read.
     for _ in range(_MOST_SWEEPS):
-        left = [each for each in psutil.process_iter() if _has_token(each, token)]
-        if not left:
+        survivors = [candidate for candidate in psutil.process_iter() if _has_token(candidate, token)]
+        if not survivors:
             break
-        for process in left:
+        for process in survivors:
             with contextlib.suppress(psutil.Error):
                 process.kill()
     shutil.rmtree(folder, ignore_errors=True)

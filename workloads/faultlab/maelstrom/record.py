@@ -1,4 +1,4 @@
-"""What a run leaves for the judge."""
+"""The record of a run, which the judge reads."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -18,7 +18,7 @@ STALL_NS: Final = SECOND
 
 
 class Lateness(NamedTuple):
-    """How long after its time the router got to a regular timer: a measure of how busy the machine was."""
+    """How late the router ran a regular timer, as a measure of how busy the machine was."""
 
     mean_ns: int = 0
     p99_ns: int = 0
@@ -35,52 +35,53 @@ class Record:
     journal: Journal
     injections: list[Injection]
     fault_kinds: list[str]
-    """Those that the run was to have."""
+    """The kinds of fault that were requested for the run."""
     final_ns: int
     """When the final reads began."""
     end_ns: int
     turns: int
-    """Operations as Maelstrom counts them: a poll and its commit are one."""
+    """The number of operations as Maelstrom counts them: a poll and its commit are one."""
     traffic: Traffic
     peer_messages: int
-    """Those from one node to another."""
+    """The number of messages from one node to another."""
     lateness: Lateness
     error: NodeError | None = None
     """What ended the run early."""
     remarks: list[str] = field(default_factory=list)
     logs: Mapping[str, Log] = field(default_factory=dict)
     unfinished_lines: Mapping[str, bytes] = field(default_factory=dict)
-    """By node: what it had printed since its last newline, in the end."""
+    """What each node had printed since its last newline when the run ended."""
 
     @property
     def messages_per_operation(self) -> float:
-        """As Maelstrom counts for its `servers`: replies, dropped messages and those of services too."""
+        """Server messages per operation. As in Maelstrom, replies, dropped and service messages count."""
         return self.traffic.servers_sent / max(1, self.turns)
 
     def named(self, f: str) -> list[Operation]:
-        """The operations of one kind."""
+        """Returns the operations of the kind `f`."""
         return [operation for operation in self.operations if operation.f == f]
 
     def finals(self, f: str) -> dict[str, list[Operation]]:
-        """By node: its successful final operations of one kind."""
-        found: dict[str, list[Operation]] = {node: [] for node in self.options.nodes}
+        """Returns each node's successful final operations of the kind `f`."""
+        by_node: dict[str, list[Operation]] = {node: [] for node in self.options.nodes}
         for operation in self.named(f):
             if operation.start >= self.final_ns and operation.outcome == "ok" and operation.member:
-                found[operation.member].append(operation)
-        return found
+                by_node[operation.member].append(operation)
+        return by_node
 
     def was_answered(self, operation: Operation) -> bool:
         return len(self.history.messages.get(operation.index, ())) == 2
 
     def last_kill_ns(self, node: str | None) -> int | None:
-        """When a fault last killed the node, if one did."""
-        kills = [each.start_ns for each in self.injections if each.kind == "kill" and each.node == node]
+        """Returns when a fault last killed the node, or None if none did."""
+        kills = [fault.start_ns for fault in self.injections if fault.kind == "kill" and fault.node == node]
         return max(kills, default=None)
 
     def explained(self, finding: Finding) -> Finding:
-        """Completes the failure of one operation that may have got no answer.
+        """Completes a failed finding whose one operation may have got no reply.
 
-        It is undecided if the whole machine stood still. Otherwise its advice says what the node did instead.
+        The finding becomes undecided if the whole machine stalled. Otherwise its advice says what the node
+        did instead of replying.
         """
         (operation,) = finding.operations
         if self.was_answered(operation):
@@ -100,9 +101,9 @@ class Record:
         )
 
     def stopped(self, operation: Operation) -> bool:
-        """Whether a fault had paused or killed the operation's node while it was open."""
+        """Returns whether a fault had paused or killed the operation's node while the operation was open."""
         end_ns = operation.completed or self.end_ns
         return any(
-            each.node == operation.member and each.start_ns <= end_ns and operation.start <= each.end_ns
-            for each in self.injections
+            fault.node == operation.member and fault.start_ns <= end_ns and operation.start <= fault.end_ns
+            for fault in self.injections
         )

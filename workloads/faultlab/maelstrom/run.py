@@ -22,7 +22,7 @@ from faultlab.sim.streams import Streams
 
 INIT_NS: Final = 10 * SECOND
 QUIET_NS: Final = 10 * SECOND
-"""From the last heal to the final reads."""
+"""The time from the last heal to the final reads."""
 TIMEOUT_NS: Final = 15 * SECOND
 """How long a node that has stopped answering is asked again, after the last heal."""
 MAX_EVENTS: Final = 1_000_000
@@ -32,10 +32,10 @@ _TICK_NS: Final = 10 * MS
 
 
 class Run:
-    """Made for one call of `execute`."""
+    """Drives the nodes through one test. `execute` may be called only once."""
 
     def __init__(self, host: Host, options: Options, say: Callable[[str], None] = lambda _: None) -> None:
-        """`say` gets a few words whenever a phase begins."""
+        """`report_phase` is called with a few words whenever a phase begins."""
         streams = Streams(options.seed)
         self.network = Network(host, options, streams.network)
         self._host, self._loop, self._options, self._say = host, host.loop, options, say
@@ -70,8 +70,8 @@ class Run:
             self._start()
             self._offer_load(plan(self._options) if faults is None else faults)
             self._finish()
-        except NodeError as broken:
-            error = broken
+        except NodeError as node_error:
+            error = node_error
         late = sorted(self._late_ns) or [0]
         return Record(
             self._options,
@@ -109,7 +109,7 @@ class Run:
         self._wait_for(admins)
 
     def _restart(self, node: str) -> None:
-        def turn() -> Turn:
+        def reinitialize() -> Turn:
             yield from self._init(admin)
             yield from self._set_up(admin)
             self.network.release(node)
@@ -118,7 +118,7 @@ class Run:
         # A node that does not know its name yet cannot answer anybody.
         self.network.hold(node)
         self._host.start(node)
-        admin.start(turn())
+        admin.start(reinitialize())
 
     def _init(self, admin: Client) -> Turn:
         yield from self._demand(
@@ -130,12 +130,13 @@ class Run:
             yield from self._demand(admin, request)
 
     def _demand(self, admin: Client, request: Request) -> Turn:
+        """Sends a set-up request. Raises NodeError unless it succeeds or a fault interrupted it."""
         node, kind = admin.node, request.rpc.type
         began_ns = admin.now
         reply = yield request
         if reply.outcome == "ok":
             return
-        if any(each.node == node and each.end_ns > began_ns for each in self._nemesis.injections):
+        if any(fault.node == node and fault.end_ns > began_ns for fault in self._nemesis.injections):
             return  # The next fault came before the answer could.
         if reply.answered:
             raise NodeError(node, f"{node} answered {kind} with {reply.error}: it must reply with {kind}_ok")
@@ -200,6 +201,7 @@ class Run:
             self._loop.at(now + _TICK_NS, self._measure_lateness, now + _TICK_NS)
 
     def _finish(self) -> None:
+        """Runs the final reads, or, for a workload without them, retries the nodes that stopped answering."""
         workload = self._workload
         if not workload.has_final_reads:
             self._final_ns = self._loop.now
@@ -222,13 +224,13 @@ class Run:
         self._wait_for(self._clients)
 
     def _ask_until_answered(self, client: Client) -> Turn:
-        """Tells a node that hangs from one that was only cut off."""
+        """Repeats operations until the node replies, to tell a node that hangs from one that was cut off."""
         while client.unanswered and client.now < self._final_ns + TIMEOUT_NS:
             self._turns += 1
             yield from self._workload.turn(client)
             yield Wait(_TICK_NS)
 
     def _wait_for(self, clients: Collection[Client]) -> None:
-        """Until their turns have ended, which each does in bounded time."""
+        """Advances time until the clients' scripts have ended, which each does in bounded time."""
         while any(client.busy for client in clients):
             self._host.advance(self._loop.now + _TICK_NS)

@@ -13,7 +13,7 @@ MOST_ATTEMPTS: Final = 4
 def fewest_faults(
     faults: Sequence[Fault], check: Check, attempt: Callable[[Sequence[Fault]], Judgement]
 ) -> Sequence[Fault]:
-    """The smallest plan found that fails the same check: none, or what halving leaves."""
+    """Returns the smallest plan found that fails the same check. Tries no faults first, and then halves."""
     attempts = 0
 
     def fails(fewer: Sequence[Fault]) -> bool:
@@ -21,7 +21,8 @@ def fewest_faults(
         attempts += 1
         if attempts > MOST_ATTEMPTS:
             return False
-        return any(each.check == check and each.result == "fail" for each in attempt(fewer).findings)
+        findings = attempt(fewer).findings
+        return any(finding.check == check and finding.result == "fail" for finding in findings)
 
     if fails([]):
         return []
@@ -34,11 +35,11 @@ def fewest_faults(
 
 
 def _halves(faults: Sequence[Fault]) -> tuple[Sequence[Fault], Sequence[Fault]]:
-    """By kind while there are several, and then by time, the later faults first."""
+    """Splits faults by kind if there are several kinds, or else by time with the later half first."""
     kinds = list(dict.fromkeys(fault.kind for fault in faults))
     if len(kinds) == 1:
         return faults[len(faults) // 2 :], faults[: len(faults) // 2]
-    first = kinds[: len(kinds) // 2]
-    return [each for each in faults if each.kind in first], [
-        each for each in faults if each.kind not in first
-    ]
+    first_kinds = kinds[: len(kinds) // 2]
+    first_half = [fault for fault in faults if fault.kind in first_kinds]
+    second_half = [fault for fault in faults if fault.kind not in first_kinds]
+    return first_half, second_half

@@ -14,7 +14,7 @@ from faultlab.sim.loop import MS
 
 _MESSAGES_SEARCHED: Final = 100_000
 _PROMPT_NS: Final = 250 * MS
-"""A call that comes later after a request may have nothing to do with it."""
+"""A call that comes later than this after a request may have nothing to do with it."""
 
 
 class _Header(msgspec.Struct):
@@ -24,10 +24,12 @@ class _Header(msgspec.Struct):
 
 
 class Silence(NamedTuple):
+    """The likely reason why a request got no reply."""
+
     advice: str = ""
     """Whole sentences. Empty if nothing points to a cause."""
     messages: Sequence[Message] = ()
-    """Those that the advice speaks of."""
+    """The messages that the advice refers to."""
     logged: LoggedError | None = None
 
 
@@ -38,34 +40,34 @@ def explain_silence(
 
     `unfinished` is what the node has printed since its last newline.
     """
-    node, asked = request.dest, read_body(request.origin, request.body)
-    kind = asked["type"]
+    node, request_body = request.dest, read_body(request.origin, request.body)
+    kind = request_body["type"]
     later = journal.messages[request.id + 1 : request.id + _MESSAGES_SEARCHED]
-    meanwhile = [each for each in later if each.sent_ns < given_up_ns]
+    meanwhile = [message for message in later if message.sent_ns < given_up_ns]
     for reply in later[len(meanwhile) :]:
-        if reply.dest == request.origin and _in_reply_to(reply) == asked["msg_id"]:
+        if reply.dest == request.origin and _in_reply_to(reply) == request_body["msg_id"]:
             took = seconds(reply.sent_ns - request.sent_ns)
             return Silence(f"The reply came after {took}, when the client had given up.", [reply])
     if log and (error := next(logged_errors(node, log, request.sent_ns, given_up_ns), None)):
         return Silence(f"After it got the {kind}, {node} logged `{error.text}`.", logged=error)
     earlier = journal.messages[: request.id]
-    if ignored := _ignored(request.origin, asked["msg_id"], earlier, meanwhile):
+    if ignored := _ignored(request.origin, request_body["msg_id"], earlier, meanwhile):
         return Silence(
             f"{ignored.origin} sent the client `{excerpt(ignored.body)}`, but a reply has the type "
-            f"{kind}_ok, and its in_reply_to must be the request's msg_id, {asked['msg_id']}.",
+            f"{kind}_ok, and its in_reply_to must be the request's msg_id, {request_body['msg_id']}.",
             [ignored],
         )
     if unfinished.rstrip().endswith(b"}"):
         return Silence(f"{node} printed `{excerpt(unfinished)}`, but a message must end with a newline.")
-    if lost := next((each for each in meanwhile if _is_lost_call(node, each)), None):
+    if lost := next((message for message in meanwhile if _is_lost_call(node, message)), None):
         return Silence(
             f"Meanwhile {node} called another node, and a fault dropped the message from {lost.origin} to "
             f"{lost.dest}. If the reply waits for that call, it needs a timeout.",
             [lost],
         )
-    saw_all = journal.full_at_ns is None and len(meanwhile) < _MESSAGES_SEARCHED - 1
-    if saw_all and (in_vain := _call_in_vain(request, kind, earlier, meanwhile, journal)):
-        return in_vain
+    saw_all_messages = journal.full_at_ns is None and len(meanwhile) < _MESSAGES_SEARCHED - 1
+    if saw_all_messages and (explanation := _call_in_vain(request, kind, earlier, meanwhile, journal)):
+        return explanation
     if journal.full_at_ns is not None:
         return Silence()
     return _printed_nothing(node, kind, earlier, meanwhile)
@@ -74,10 +76,10 @@ def explain_silence(
 def _printed_nothing(
     node: str, kind: str, earlier: Sequence[Message], meanwhile: Sequence[Message]
 ) -> Silence:
-    """Returns the advice for a node that sent no message while the client waited, and none for others."""
-    if any(each.origin == node for each in meanwhile):
+    """Returns advice for a node that sent no message while the client waited. It is empty for other nodes."""
+    if any(message.origin == node for message in meanwhile):
         return Silence()
-    if any(each.origin == node for each in earlier):
+    if any(message.origin == node for message in earlier):
         return Silence(
             f"{node} had answered before, but printed nothing while the client waited. Check that it handles "
             f"{kind}, does not block there, and flushes stdout."
@@ -92,7 +94,7 @@ def _call_in_vain(
     node = request.dest
     # What went unanswered before, such as a heartbeat with a msg_id, is not expected to be answered.
     one_way = {str(_header(call).type) for call, reply in _calls(node, earlier, meanwhile) if reply is None}
-    last = next((each for each in reversed(journal.messages) if each.origin == node), None)
+    last = next((message for message in reversed(journal.messages) if message.origin == node), None)
     for call, reply in _calls(node, meanwhile, ()):
         if call.sent_ns > request.sent_ns + _PROMPT_NS:
             break
@@ -117,9 +119,9 @@ def _calls(
 ) -> Iterator[tuple[Message, Message | None]]:
     """Yields the node's requests among the messages `during`, each with its reply, which may come `after`."""
     replies = {
-        str(_header(each).in_reply_to): each
-        for each in chain(during, after)
-        if each.dest == node and each.fate == ARRIVED and b'"in_reply_to"' in each.body
+        str(_header(message).in_reply_to): message
+        for message in chain(during, after)
+        if message.dest == node and message.fate == ARRIVED and b'"in_reply_to"' in message.body
     }
     for message in during:
         if message.origin != node or message.dest.startswith("c") or message.dropped:
@@ -130,7 +132,7 @@ def _calls(
 
 
 def _header(message: Message) -> _Header:
-    """Between nodes any body is allowed, so one that cannot be read is no error."""
+    """Returns a message's type and ids, or an empty header, because any body is allowed between nodes."""
     try:
         return msgspec.json.decode(message.body, type=_Header)
     except (ValueError, RecursionError):
@@ -145,9 +147,9 @@ def _ignored(
     client: str, msg_id: int, earlier: Sequence[Message], meanwhile: Sequence[Message]
 ) -> Message | None:
     """Returns the first message to the waiting client that is not a late reply to an earlier request."""
-    if not (to_client := [each for each in meanwhile if each.dest == client]):
+    if not (to_client := [sent for sent in meanwhile if sent.dest == client]):
         return None
-    answered = {str(_in_reply_to(each)) for each in earlier if each.dest == client}
+    answered = {str(_in_reply_to(sent)) for sent in earlier if sent.dest == client}
     for message in to_client:
         number = _in_reply_to(message)
         if type(number) is not int or not 1 <= number < msg_id or str(number) in answered:
@@ -156,7 +158,7 @@ def _ignored(
 
 
 def _is_lost_call(node: str, message: Message) -> bool:
-    """Whether a fault dropped a request of the node, or the reply to one. Gossip expects no reply."""
+    """Returns whether a fault dropped a request of the node, or the reply to one. Gossip does not count."""
     if not message.dropped:
         return False
     if b'"in_reply_to"' in message.body:

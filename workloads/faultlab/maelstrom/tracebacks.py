@@ -12,13 +12,13 @@ from faultlab.maelstrom.router.journal import Log, LogLine
 from faultlab.maelstrom.words import excerpt
 
 LINES_SEARCHED: Final = 50_000
-"""The last ones of the time in question."""
+"""Only this many of the last lines in a period are searched."""
 _LONGEST_LINE: Final = 400
 _LONGEST_ERROR: Final = 200
 _LONGEST_MESSAGE: Final = 8
 """The lines that an exception's message may take before its first frame."""
 _LINES_BETWEEN: Final = 20
-"""Those of other threads, within a traceback of Python."""
+"""The most lines of other threads that may lie within a traceback of Python."""
 
 _PYTHON_START: Final = re.compile(
     r'( +\| )?Traceback \(most recent call last\):$|Exception in thread [^"].*:$'
@@ -46,7 +46,7 @@ class LoggedError(NamedTuple):
 
     node: str
     text: str
-    """The line that names it: `KeyError: 'x'`."""
+    """The line that names the error, such as `KeyError: 'x'`."""
     lines: Sequence[LogLine]
     """The whole traceback."""
 
@@ -62,13 +62,13 @@ class _Match(NamedTuple):
 
 
 def logged_errors(node: str, log: Log, from_ns: int, to_ns: int) -> Iterator[LoggedError]:
-    """Yields the errors that the node logged in this time, oldest first."""
+    """Yields the errors that the node logged between two times, oldest first."""
     lines = log.lines(from_ns, to_ns, LINES_SEARCHED)
     texts = [line.text[:_LONGEST_LINE].decode(errors="replace").rstrip() for line in lines]
     start = 0
     while start < len(texts):
-        for read in (_python, _python_syntax, _go, _rust, _ruby, _node_js, _exception):
-            if found := read(texts, start):
+        for matcher in (_python, _python_syntax, _go, _rust, _ruby, _node_js, _exception):
+            if found := matcher(texts, start):
                 yield LoggedError(
                     node, excerpt(found.text.encode(), _LONGEST_ERROR), lines[start : found.end]
                 )
@@ -86,7 +86,10 @@ def _end_of(texts: Sequence[str], start: int, frame: re.Pattern[str]) -> int:
 
 
 def _python(texts: Sequence[str], start: int) -> _Match | None:
-    """An exception group's own error says only that it is one, so its members count, each with its margin."""
+    """Matches a Python traceback that begins at `start`.
+
+    For an exception group it returns a member's error, since the group's own says only that it is a group.
+    """
     if not _PYTHON_START.match(texts[start]):
         return None
     found, others = None, 0
@@ -105,7 +108,7 @@ def _python(texts: Sequence[str], start: int) -> _Match | None:
 
 
 def _python_syntax(texts: Sequence[str], start: int) -> _Match | None:
-    """A script that does not compile has no traceback: only its place, its line, and a caret."""
+    """Matches a script's syntax error, which has no traceback: only a location, a line and a caret."""
     if _PYTHON_SOURCE.match(texts[start]):
         for index in range(start + 1, min(len(texts), start + 4)):
             if _EXCEPTION.match(texts[index]):
@@ -135,7 +138,9 @@ def _ruby(texts: Sequence[str], start: int) -> _Match | None:
 
 
 def _node_js(texts: Sequence[str], start: int) -> _Match | None:
-    """An uncaught error comes after its place, its line of source and a caret. It may be any value."""
+    """Matches an uncaught error of Node.js, which may be any value and follows its location, line and a
+    caret.
+    """
     if start + 3 >= len(texts):
         return None
     if not (_NODE_CARET.match(texts[start + 2]) and _NODE_SOURCE.match(texts[start])):
@@ -144,7 +149,7 @@ def _node_js(texts: Sequence[str], start: int) -> _Match | None:
 
 
 def _exception(texts: Sequence[str], start: int) -> _Match | None:
-    """Java's and JavaScript's stack traces, and the `Error: ...` with which a `main` of Rust gives up."""
+    """Matches a stack trace of Java or JavaScript, or the `Error: ...` that a Rust `main` ends with."""
     text = texts[start]
     if found := _EXCEPTION.match(text):
         text = found["error"]
@@ -152,11 +157,12 @@ def _exception(texts: Sequence[str], start: int) -> _Match | None:
         return None
     end = _end_of_stack(texts, start + 1)
     # Java wraps exceptions, and the innermost says what went wrong.
-    causes = [each.removeprefix(_CAUSE) for each in texts[start:end] if each.startswith(_CAUSE)]
+    causes = [line.removeprefix(_CAUSE) for line in texts[start:end] if line.startswith(_CAUSE)]
     return _Match(causes[-1] if causes else text, end)
 
 
 def _end_of_stack(texts: Sequence[str], start: int) -> int:
+    """Returns the index of the first line after a stack trace, which a long message may precede."""
     for index in range(start, min(len(texts), start + _LONGEST_MESSAGE)):
         if _AT_FRAME.match(texts[index]):
             start = index

@@ -1,4 +1,4 @@
-"""Times, counts and users' values as parts of a sentence."""
+"""Formats times, counts and users' values for use in a sentence."""
 
 from collections.abc import Sequence
 from typing import Any, Final
@@ -6,7 +6,7 @@ from typing import Any, Final
 import msgspec
 
 SECOND: Final = 1_000_000_000
-"""In nanoseconds, the unit of every time in this package."""
+"""One second in nanoseconds, the unit of every time in this package."""
 _MOST_NAMED: Final = 5
 
 
@@ -15,26 +15,28 @@ def seconds(at_ns: int, digits: int = 1) -> str:
 
 
 def times(count: int) -> str:
+    """Formats how often something happened: `once`, `twice`, `3 times`."""
     return {1: "once", 2: "twice"}.get(count, f"{count:,} times")
 
 
 def counted(count: int, noun: str) -> str:
+    """Formats a count with its noun, in the plural unless the count is 1."""
     return f"{count:,} {noun}{'s' * (count != 1)}"
 
 
 def listed(names: Sequence[object]) -> str:
-    """`n1, n2 and n3`; of many, the first few."""
-    shown = [str(name) for name in names[:_MOST_NAMED]]
+    """Joins names like `n1, n2 and n3`. A long list is cut to its first few and the number of the rest."""
+    texts = [str(name) for name in names[:_MOST_NAMED]]
     if len(names) > _MOST_NAMED:
-        shown.append(f"{len(names) - _MOST_NAMED:,} more")
-    return " and ".join(filter(None, [", ".join(shown[:-1]), *shown[-1:]]))
+        texts.append(f"{len(names) - _MOST_NAMED:,} more")
+    return " and ".join(filter(None, [", ".join(texts[:-1]), *texts[-1:]]))
 
 
 def excerpt(text: bytes, limit: int = 120) -> str:
-    """The beginning of what a node wrote, whatever its encoding."""
+    """Returns the beginning of a node's output as text, whatever its encoding."""
     return text[:limit].decode(errors="replace") + "..." * (len(text) > limit)
 
 
 def shown(value: Any, limit: int = 120) -> str:
-    """A value as JSON, shortened."""
+    """Formats a value as JSON, cut to `limit` bytes."""
     return excerpt(msgspec.json.encode(value), limit)

@@ -23,7 +23,7 @@ from .events import EventRing
 EventT = TypeVar("EventT", bound=msgspec.Struct)
 
 MAX_WATCHERS = 64
-"""Open `/events` streams; one more is answered 503."""
+"""The limit on open `/events` streams. Further requests get status 503."""
 _KEEP_ALIVE_S = 5.0
 MAX_BODY_BYTES = 64 * 1024
 _EVENTS_PER_WRITE = 500
@@ -41,25 +41,25 @@ class Observed(Protocol[EventT]):
     incarnation: str
     events: EventRing[EventT]
     actions: Mapping[str, Action]
-    """By path."""
+    """The POST handlers by path."""
     proof: str | None
     """The value that a POST must carry in KEY_HEADER; None if none is required."""
 
     def status(self) -> msgspec.Struct:
-        """The document of `/status`."""
+        """Returns the document served at `/status`."""
         ...
 
     def not_ready(self) -> str | None:
-        """Why this member is not ready; None when it is."""
+        """Returns why this member is not ready, or None if it is."""
         ...
 
     async def metrics(self) -> bytes:
-        """The text of `/metrics`, in Prometheus' format."""
+        """Returns the text served at `/metrics`, in Prometheus' format."""
         ...
 
 
 class AdminServer(Generic[EventT]):
-    """Serves one `Observed`."""
+    """The HTTP server of one member's admin port."""
 
     def __init__(self, observed: "Observed[EventT]") -> None:
         self._observed = observed
@@ -68,7 +68,7 @@ class AdminServer(Generic[EventT]):
         self._runner: web.AppRunner | None = None
 
     async def start(self, host: str, port: int) -> None:
-        """Listens; raises ListenError."""
+        """Starts listening. Raises ListenError if the port cannot be opened."""
         app = web.Application(middlewares=[_answer_in_json], client_max_size=MAX_BODY_BYTES)
         app.router.add_get("/healthz", self._healthz)
         app.router.add_get("/readyz", self._readyz)
@@ -109,11 +109,13 @@ class AdminServer(Generic[EventT]):
         )
 
     def _acting(self, action: Action) -> _RequestHandler:
+        """Wraps an action in a handler that checks the key's proof and turns ValueError into status 400."""
+
         async def act(request: web.Request) -> web.Response:
             proof = self._observed.proof
-            given = request.headers.get(KEY_HEADER, "")
+            given_proof = request.headers.get(KEY_HEADER, "")
             if proof is not None and not hmac.compare_digest(
-                proof.encode(), given.encode("utf-8", "surrogateescape")
+                proof.encode(), given_proof.encode("utf-8", "surrogateescape")
             ):
                 raise web.HTTPForbidden(
                     text=f"{KEY_HEADER} does not prove the cluster's peer key; it has to be the hex digits of"
@@ -144,12 +146,13 @@ class AdminServer(Generic[EventT]):
             self._watchers -= 1
 
     def _resume_after(self, request: web.Request) -> int:
-        given = request.query.get("after") or request.headers.get("Last-Event-ID") or "0"
-        if not (given.isascii() and given.isdigit() and len(given) < 20):
+        """Returns the id of the last event that the client has, or 0 if its stream has to start over."""
+        id_text = request.query.get("after") or request.headers.get("Last-Event-ID") or "0"
+        if not (id_text.isascii() and id_text.isdigit() and len(id_text) < 20):
             raise web.HTTPBadRequest(
-                text=f"after={given[:32]!r} is not an event id; give the last id seen, or 0"
+                text=f"after={id_text[:32]!r} is not an event id; give the last id seen, or 0"
             )
-        after = int(given)
+        after = int(id_text)
         incarnation = request.query.get("incarnation", self._observed.incarnation)
         if incarnation != self._observed.incarnation or after > self._observed.events.last_id:
             return 0
@@ -168,7 +171,10 @@ class AdminServer(Generic[EventT]):
                         after = batch[-1][0]
                         await response.write(
                             b"".join(
-                                [b"id: %d\ndata: %b\n\n" % (number, encode(event)) for number, event in batch]
+                                [
+                                    b"id: %d\ndata: %b\n\n" % (event_id, encode(event))
+                                    for event_id, event in batch
+                                ]
                             )
                         )
                         continue
@@ -180,6 +186,7 @@ class AdminServer(Generic[EventT]):
     async def _wait(
         added: asyncio.Event, stopping: "asyncio.Future[Any]", response: web.StreamResponse
     ) -> None:
+        """Waits for a new event or for shutdown. Writes a keep-alive comment if neither comes in time."""
         waiting: asyncio.Future[Any] = asyncio.ensure_future(added.wait())
         try:
             done, _ = await asyncio.wait(
@@ -197,7 +204,7 @@ def _json(document: object, status: int = 200) -> web.Response:
 
 @web.middleware
 async def _answer_in_json(request: web.Request, handler: _RequestHandler) -> web.StreamResponse:
-    """Errors as JSON with a message, and no page of aiohttp's."""
+    """Turns HTTP errors into JSON documents with a message, in place of aiohttp's error pages."""
     try:
         return await handler(request)
     except web.HTTPException as error:

@@ -51,12 +51,13 @@ def end_descendants_with_me() -> None:
 
 
 def _sweep(mark: str) -> None:
+    """Kills every process that has the marker in its environment, and repeats until none is left."""
     entry = f"{_MARK}={mark}".encode()
     for _ in range(_SWEEPS):
-        left = [process for process in _processes() if entry in _environment(process)]
-        if not left:
+        marked_pids = [process for process in _processes() if entry in _environment(process)]
+        if not marked_pids:
             return
-        for process in left:
+        for process in marked_pids:
             try:
                 os.kill(process, signal.SIGKILL)
             except ProcessLookupError:

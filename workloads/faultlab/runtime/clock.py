@@ -9,15 +9,15 @@ class Clock(Protocol):
     """Reads two clocks that need not agree."""
 
     def monotonic_ns(self) -> int:
-        """Nanoseconds that never run backwards; CLOCK_MONOTONIC, shared by all processes of one kernel."""
+        """Returns CLOCK_MONOTONIC in nanoseconds. It never runs backwards, and all processes share it."""
         ...
 
     def wall_ms(self) -> int:
-        """Milliseconds since 1970, UTC; may jump, in either direction."""
+        """Returns milliseconds since 1970, UTC. The value may jump in either direction."""
         ...
 
     def wall_time(self) -> str:
-        """The same as RFC 3339 with microseconds: `2026-01-02T03:04:05.000006Z`."""
+        """Returns the wall time in RFC 3339 format with microseconds: `2026-01-02T03:04:05.000006Z`."""
         ...
 
 

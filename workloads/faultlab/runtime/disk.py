@@ -50,11 +50,14 @@ def exit_on_disk_failure(error: OSError) -> NoReturn:
 
 
 class DiskThread:
-    """A `DiskQueue` of the running loop."""
+    """A `DiskQueue` that runs jobs in a thread and calls back on the running loop."""
 
     def __init__(self, on_failure: Callable[[OSError], None] = exit_on_disk_failure) -> None:
-        """`on_failure` is called in the thread, which ends when that returns: nothing that was handed
-        over at or after the failure is ever called back."""
+        """Starts the thread.
+
+        After a failed job the thread calls `on_failure` and then ends. Neither that job nor any later one
+        gets its callback.
+        """
         self.durations = Durations()
         """The durations of the jobs."""
         self._on_failure = on_failure
@@ -73,7 +76,7 @@ class DiskThread:
         self._hand_over((job, done))
 
     def close(self, timeout_s: float) -> bool:
-        """Ends after what was handed over; False if that took longer than `timeout_s`."""
+        """Stops the thread after the queued jobs. Returns False if that took longer than `timeout_s`."""
         self._hand_over(None)
         self._thread.join(timeout_s)
         if self._thread.is_alive():
@@ -87,12 +90,16 @@ class DiskThread:
         os.eventfd_write(self._waiting, 1)
 
     def _next(self) -> tuple[Callable[[], None], Callable[[], None]] | None:
+        """Blocks until a job is queued, and returns it with its callback.
+
+        None means that the thread should end.
+        """
         os.eventfd_read(self._waiting)
         return self._jobs.popleft()
 
     def _work(self) -> None:
-        while (handed := self._next()) is not None:
-            job, done = handed
+        while (queued := self._next()) is not None:
+            job, done = queued
             began_s = time.perf_counter()
             try:
                 job()
@@ -107,4 +114,4 @@ class DiskThread:
             try:
                 self._loop.call_soon_threadsafe(done)
             except RuntimeError:
-                return  # the loop closed while the disk was busy: nobody is left to tell
+                return  # the loop closed while the disk was busy: there is nobody left to notify

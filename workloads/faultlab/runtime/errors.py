@@ -20,4 +20,7 @@ class ListenError(MemberError):
 
 
 class ProtocolError(MemberError):
-    """Bytes on a socket that its protocol does not allow: the connection is closed, the process goes on."""
+    """A connection carried bytes that its protocol does not allow.
+
+    It is closed, and the process continues.
+    """

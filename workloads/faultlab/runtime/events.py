@@ -8,11 +8,14 @@ from typing import Generic, TypeVar
 EventT = TypeVar("EventT")
 
 RING_EVENTS = 10_000
-"""The oldest goes when one more comes; a watcher that far behind sees a gap in the ids."""
+"""The ring's capacity.
+
+Beyond it the oldest event is dropped, and a watcher that far behind sees a gap in the ids.
+"""
 
 
 class EventRing(Generic[EventT]):
-    """Keeps the newest events by id, and wakes those who wait for more."""
+    """Keeps the newest events by id, and wakes watchers when an event is added."""
 
     def __init__(self, capacity: int = RING_EVENTS) -> None:
         self._events: deque[tuple[int, EventT]] = deque(maxlen=capacity)
@@ -31,21 +34,21 @@ class EventRing(Generic[EventT]):
         return self._last_id + 1
 
     def stamp_with(self, stamp: Callable[[EventT], EventT]) -> None:
-        """Passes the events so far through `stamp`, oldest first, and from now on each that is added."""
+        """Passes the stored events through `stamp`, oldest first, and likewise every event added later."""
         self._stamp = stamp
         self._events = deque(((id_, stamp(event)) for id_, event in self._events), self._events.maxlen)
 
     def add(self, event: EventT) -> None:
-        """Appends under `next_id`."""
+        """Appends an event under `next_id`, and wakes the watchers."""
         if self._stamp is not None:
             event = self._stamp(event)
         self._last_id += 1
         self._events.append((self._last_id, event))
-        for waiting in self._changed:
-            waiting.set()
+        for watcher in self._changed:
+            watcher.set()
 
     def after(self, event_id: int, limit: int) -> list[tuple[int, EventT]]:
-        """At most `limit` events with an id greater than `event_id`, oldest first."""
+        """Returns at most `limit` (id, event) pairs with an id greater than `event_id`, oldest first."""
         missing = self._last_id - event_id
         if missing <= 0 or not self._events:
             return []
@@ -53,7 +56,7 @@ class EventRing(Generic[EventT]):
         return [self._events[i] for i in range(start, min(start + limit, len(self._events)))]
 
     def watch(self) -> "EventWatch":
-        """A context manager that gives an `asyncio.Event`, set whenever something was added."""
+        """Returns a context manager whose `asyncio.Event` is set whenever an event is added."""
         return EventWatch(self._changed)
 
     def __iter__(self) -> Iterator[EventT]:

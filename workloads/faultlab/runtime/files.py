@@ -1,9 +1,9 @@
-"""The file system as the storage of a member uses it, so that a simulator can put its own underneath.
+"""The file system interface of a member's storage, which the simulator can replace.
 
-What is written may be lost, whole or in part, until `File.sync` has returned; a new, renamed or removed
-name, until `sync_directory` has. Every call raises OSError with the path in it. Nothing here tries a
-second time: what the kernel did with the pages of a failed sync is not known (Rebello et al., "Can
-Applications Recover from fsync Failures?", ATC 2020), so the caller ends instead.
+Written data may be lost, in whole or in part, until `File.sync` has returned. A new, renamed or removed name
+may be lost until `sync_directory` has returned. Errors are raised as OSError with the path. Nothing is
+retried, because it is not known what the kernel did with the pages of a failed sync (Rebello et al., "Can
+Applications Recover from fsync Failures?", ATC 2020). The caller exits instead.
 """
 
 import errno
@@ -19,14 +19,14 @@ with suppress(ImportError):  # Not on Windows: there members are simulated, and 
 
 
 class InUse(OSError):
-    """Another process holds the lock; `strerror` says which, as far as it is known."""
+    """Another process holds the lock. `strerror` names that process if it is known."""
 
 
 class File(Protocol):
     """An open file."""
 
     def write_at(self, offset: int, data: bytes) -> None:
-        """Writes all of `data`; a write that comes out shorter is an error."""
+        """Writes all of `data`. A short write is an error."""
         ...
 
     def write_synced(self, offset: int, data: bytes) -> None:
@@ -38,7 +38,7 @@ class File(Protocol):
         ...
 
     def sync(self) -> None:
-        """Makes durable what was written, and the size (fdatasync)."""
+        """Makes the written data and the file's size durable (fdatasync)."""
         ...
 
     def truncate(self, size: int) -> None:
@@ -46,8 +46,10 @@ class File(Protocol):
         ...
 
     def preallocate(self, size: int) -> None:
-        """Takes room on the disk up to `size`, zeros where nothing was written, so that writing there
-        neither runs out of space nor changes the file's size."""
+        """Reserves disk space up to `size`, filled with zeros where nothing was written.
+
+        Writes within that space neither run out of space nor change the file's size.
+        """
         ...
 
     def size(self) -> int:
@@ -75,11 +77,11 @@ class FileSystem(Protocol):
         ...
 
     def listdir(self, path: Path) -> list[str]:
-        """The names in a directory, sorted; FileNotFoundError if there is none."""
+        """Returns the sorted names in a directory. Raises FileNotFoundError if the directory is missing."""
         ...
 
     def exists(self, path: Path) -> bool:
-        """Whether a file or a directory has that name."""
+        """Returns whether a file or a directory exists at the path."""
         ...
 
     def read(self, path: Path) -> bytes:
@@ -103,7 +105,7 @@ class FileSystem(Protocol):
         ...
 
     def sync_directory(self, path: Path) -> None:
-        """Makes the names in it durable."""
+        """Makes a directory's entries durable."""
         ...
 
     def lock(self, path: Path) -> Lock:
@@ -115,13 +117,12 @@ class RealFile:
     """A file of the operating system."""
 
     def __init__(self, path: Path, descriptor: int) -> None:
-        """Takes the descriptor over."""
+        """Takes ownership of the descriptor."""
         self._path = path
         self._descriptor = descriptor
         self._named = _Named(path)
 
     def write_at(self, offset: int, data: bytes) -> None:
-        """Writes data at an offset."""
         with self._named:
             written = os.pwrite(self._descriptor, data, offset)
         self._require(written, offset, data)
@@ -142,13 +143,13 @@ class RealFile:
 
     def read_at(self, offset: int, count: int) -> bytes:
         """Reads `count` bytes; fewer only at the end of the file."""
-        parts = []
+        chunks = []
         with self._named:
-            while count and (part := os.pread(self._descriptor, count, offset)):
-                parts.append(part)
-                offset += len(part)
-                count -= len(part)
-        return parts[0] if len(parts) == 1 else b"".join(parts)
+            while count and (chunk := os.pread(self._descriptor, count, offset)):
+                chunks.append(chunk)
+                offset += len(chunk)
+                count -= len(chunk)
+        return chunks[0] if len(chunks) == 1 else b"".join(chunks)
 
     def sync(self) -> None:
         """Makes earlier writes durable."""
@@ -177,14 +178,15 @@ class RealFile:
             return os.fstat(self._descriptor).st_size
 
     def close(self) -> None:
-        """Closes the file."""
         with self._named:
             os.close(self._descriptor)
 
     def _require(self, written: int, offset: int, data: bytes) -> None:
         if written != len(data):
-            what = f"a short write: {written} of {len(data)} bytes at byte {offset}; the volume may be full"
-            raise OSError(errno.EIO, what, str(self._path))
+            message = (
+                f"a short write: {written} of {len(data)} bytes at byte {offset}; the volume may be full"
+            )
+            raise OSError(errno.EIO, message, str(self._path))
 
 
 class RealLock:
@@ -194,7 +196,6 @@ class RealLock:
         self._descriptor = descriptor
 
     def release(self) -> None:
-        """Releases the lock."""
         os.close(self._descriptor)
 
 
@@ -216,7 +217,6 @@ class RealFiles:
         return sorted(os.listdir(path))
 
     def exists(self, path: Path) -> bool:
-        """Whether the path exists."""
         return path.exists()
 
     def read(self, path: Path) -> bytes:
@@ -229,15 +229,12 @@ class RealFiles:
         return RealFile(path, os.open(path, flags, 0o644))
 
     def rename(self, old: Path, new: Path) -> None:
-        """Renames a file."""
         os.rename(old, new)
 
     def remove(self, path: Path) -> None:
-        """Removes a file."""
         os.remove(path)
 
     def remove_directory(self, path: Path) -> None:
-        """Removes a directory."""
         os.rmdir(path)
 
     def sync_directory(self, path: Path) -> None:

@@ -1,7 +1,8 @@
 """The scheduler and peer links that a member runs on, as interfaces that a simulator can implement.
 
-A member never asks for the running loop, the time or chance: its process gives it asyncio's loop, a disk
-thread (disk.py), files (files.py), clocks (clock.py) and TCP links (peers/), the simulator virtual ones.
+A member never looks up the running loop, the time or random numbers itself. Its process gives it asyncio's
+loop, a disk thread (disk.py), files (files.py), clocks (clock.py) and TCP links (peers/). The simulator gives
+it virtual ones.
 """
 
 from collections.abc import Callable, Mapping
@@ -9,31 +10,31 @@ from typing import Protocol
 
 
 class Scheduler(Protocol):
-    """Runs functions one after another, never two at once; asyncio's loop is one."""
+    """Runs functions one after another, never two at once. asyncio's loop implements this."""
 
     def time(self) -> float:
-        """Seconds on a clock that never runs backwards."""
+        """Returns seconds on a clock that never runs backwards."""
         ...
 
     def call_soon(self, callback: Callable[..., object], *args: object) -> object:
-        """Calls `callback(*args)` after the present one has returned, in the order of these calls."""
+        """Calls `callback(*args)` after the current callback has returned, in the order of scheduling."""
         ...
 
 
 class Timer(Scheduler, Protocol):
-    """A scheduler that can wait; asyncio's loop is one."""
+    """A scheduler that can also delay a call. asyncio's loop implements this."""
 
     def call_later(self, delay: float, callback: Callable[..., object], *args: object) -> object:
-        """Calls `callback(*args)` once so many seconds have passed."""
+        """Calls `callback(*args)` after `delay` seconds."""
         ...
 
 
 class Link(Protocol):
-    """Frames to one peer; what cannot be sent is dropped. As peers/link.py says."""
+    """Sends frames to one peer, and drops those that cannot be sent. See peers/link.py."""
 
     @property
     def connected(self) -> bool:
-        """Whether frames can be sent at the moment."""
+        """Whether frames can be sent now."""
         ...
 
     def send_urgent(self, channel: int, payload: bytes) -> None:
@@ -59,5 +60,5 @@ class Peers(Protocol):
         ...
 
     def update_peers(self, peers: Mapping[str, tuple[str, int]]) -> None:
-        """The configuration changed: host and peer port of each member."""
+        """Applies a changed configuration. `peers` gives the host and peer port of each member."""
         ...

@@ -17,7 +17,7 @@ from faultlab.linux_calls import memfd_create
 _PAGE_BYTES: Final = 4096
 _NUMBER: Final = struct.Struct("=Q")
 _UNTIL_MS, _TOLD, _LYING, _OFFERED, _ORDER = 0, 8, 16, 64, 256
-"""Offsets. The agent writes the first and the last, the member the others."""
+"""Offsets in the page. The agent writes the first and the last, and the member writes the others."""
 
 
 class Lie(NamedTuple):
@@ -25,11 +25,11 @@ class Lie(NamedTuple):
 
     kind: str
     liars: tuple[str, ...]
-    """All members with this order, so that they can tell the same stories."""
+    """All members with this order, so that their lies can agree."""
 
 
 def forged(value: bytes) -> bytes:
-    """Returns the value that liars put in the place of `value`."""
+    """Returns the value that liars report instead of `value`."""
     return b"forged-" + value
 
 
@@ -37,7 +37,10 @@ class LieSwitch:
     """Reads the agent's orders."""
 
     def __init__(self, offered: Iterable[str] = ()) -> None:
-        """`offered`: the lies that this member can tell. Without any there is nothing to switch."""
+        """`offered` names the lies that this member can tell.
+
+        Without any, no page is shared with the agent.
+        """
         self._offered = tuple(offered)
         self._page = _shared_page() if self._offered else bytearray(_PAGE_BYTES)
         names = ",".join(self._offered).encode()
@@ -55,6 +58,7 @@ class LieSwitch:
         _NUMBER.pack_into(self._page, _TOLD, _NUMBER.unpack_from(self._page, _TOLD)[0] + 1)
 
     def _order(self) -> Lie | None:
+        """Returns the order in the page, or None if it is incomplete or names a lie that is not offered."""
         try:
             order = json.loads(self._page[_ORDER:].partition(b"\0")[0])
             return Lie(order["lie"], tuple(order["liars"])) if order["lie"] in self._offered else None

@@ -52,9 +52,9 @@ class LogicalClocks:
 
     def receive(self, carried: Carried) -> None:
         """Takes the step of receiving a message."""
-        lamport, theirs = carried
+        lamport, sender_vector = carried
         vector = self._vector
-        for host, count in theirs.items():
+        for host, count in sender_vector.items():
             if host not in vector or count > vector[host]:
                 vector[host] = count
         vector[self.host] += 1
@@ -71,10 +71,14 @@ class LogicalClocks:
         return msgspec.structs.replace(event, clocks=Stamp(self.host, *self.tick(), event.wall_time))
 
     def _forget_oldest(self) -> None:
-        """Goes by the hosts' names alone, so that all members forget the same ones."""
+        """Shrinks the vector to MAX_HOSTS, dropping first the oldest processes that have a successor.
+
+        The choice depends only on the hosts' names, so that all members forget the same ones.
+        """
         oldest_first = sorted(self._vector, key=lambda host: (host.partition("@")[2], host))
         latest = {host.partition("@")[0]: host for host in oldest_first}
         others = [host for host in oldest_first if host != self.host]
+        # The sort is stable, and moves each member's latest process to the end.
         others.sort(key=set(latest.values()).__contains__)
         for host in others[: len(self._vector) - MAX_HOSTS]:
             del self._vector[host]
@@ -89,12 +93,12 @@ def start_clocks(member: str, events: EventRing[MemberEvent]) -> LogicalClocks:
 
 
 def encode_clocks(carried: Carried) -> bytes:
-    """The payload of a CLOCKS frame."""
+    """Encodes the payload of a CLOCKS frame."""
     return msgspec.msgpack.encode(carried)
 
 
 def decode_clocks(payload: bytes) -> Carried:
-    """Raises ProtocolError."""
+    """Decodes the payload of a CLOCKS frame. Raises ProtocolError if it is malformed."""
     try:
         carried: Carried = _decode(payload)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:

@@ -1,4 +1,4 @@
-"""Renders a member's `/metrics`. Imported when first asked for: the library takes a while to load."""
+"""Renders a member's `/metrics`. Imported on first use, because the library takes a while to load."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import accumulate
@@ -14,18 +14,20 @@ from .resp.handler import Kind
 from .resp.server import RespServer
 
 Numbers = Mapping[str, tuple[str, float]]
-"""Documentation and value by name."""
+"""Maps a metric's name to its help text and value."""
 LabelledNumbers = Mapping[str, tuple[str, str, Mapping[Any, int]]]
-"""By metric name: help text, label name, and the number for each label value."""
+"""Maps a metric's name to its help text, its label's name, and the number for each label value."""
 Histograms = Mapping[str, tuple[str, str, Mapping[str, list[Durations]]]]
-"""By metric name: help text, label name ("" for none), and the histograms to sum for each label value."""
+"""Maps a metric's name to its help text, its label's name ("" for none), and the histograms to sum for each
+label value.
+"""
 
 
 def histograms_of(disk: DiskThread, *servers: RespServer) -> Histograms:
     """Returns the histograms that all members have."""
-    waited = {
-        kind.name.lower(): [each.durations[kind] for each in servers] for kind in (Kind.READ, Kind.WRITE)
-    }
+    request_durations: dict[str, list[Durations]] = {}
+    for kind in (Kind.READ, Kind.WRITE):
+        request_durations[kind.name.lower()] = [server.durations[kind] for server in servers]
     return {
         "disk_job_seconds": (
             "How long the disk took for a job: mostly to write and sync what was gathered meanwhile.",
@@ -35,7 +37,7 @@ def histograms_of(disk: DiskThread, *servers: RespServer) -> Histograms:
         "client_request_seconds": (
             "How long clients waited for the answers to their reads and writes; one request in 17 is timed.",
             "kind",
-            waited,
+            request_durations,
         ),
     }
 
@@ -50,14 +52,14 @@ class _Collector:
         self._histograms = histograms
 
     def collect(self) -> Iterator[Metric]:
-        yield from (_family(GaugeMetricFamily, item) for item in self._gauges.items())
-        yield from (_family(CounterMetricFamily, item) for item in self._counters.items())
+        yield from (_family(GaugeMetricFamily, gauge) for gauge in self._gauges.items())
+        yield from (_family(CounterMetricFamily, counter) for counter in self._counters.items())
         for name, (documentation, label, values) in self._labelled.items():
             family = CounterMetricFamily(f"faultlab_{name}", documentation, labels=[label])
-            for of, value in values.items():
-                family.add_metric([of], value)
+            for label_value, value in values.items():
+                family.add_metric([label_value], value)
             yield family
-        yield from (_histogram(name, *item) for name, item in self._histograms.items())
+        yield from (_histogram(name, *histogram) for name, histogram in self._histograms.items())
 
     def describe(self) -> Iterable[Metric]:
         return ()
@@ -73,10 +75,12 @@ def _family(
 def _histogram(name: str, documentation: str, label: str, parts_of: Mapping[str, list[Durations]]) -> Metric:
     family = HistogramMetricFamily(f"faultlab_{name}", documentation, labels=[label] if label else [])
     bounds = [*map(floatToGoString, BOUNDS_S), "+Inf"]
-    for of, parts in parts_of.items():
-        counts = accumulate(map(sum, zip(*(part.counts for part in parts), strict=True)))
+    for label_value, histograms in parts_of.items():
+        counts = accumulate(map(sum, zip(*(histogram.counts for histogram in histograms), strict=True)))
         buckets = list(zip(bounds, counts, strict=True))
-        family.add_metric([of] if label else [], buckets, sum(part.sum_s for part in parts))
+        family.add_metric(
+            [label_value] if label else [], buckets, sum(histogram.sum_s for histogram in histograms)
+        )
     return family
 
 
@@ -86,7 +90,7 @@ def render(
     labelled_counters: LabelledNumbers,
     histograms: Histograms | None = None,
 ) -> bytes:
-    """Prometheus' text format; names come without their prefix."""
+    """Renders the metrics in Prometheus' text format, and prefixes their names with `faultlab_`."""
     registry = CollectorRegistry(auto_describe=False)
     registry.register(_Collector(gauges, counters, labelled_counters, histograms or {}))
     return generate_latest(registry)

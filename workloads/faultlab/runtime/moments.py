@@ -1,8 +1,8 @@
-"""Named points in a program at which a fault can begin: `when: prepared, nth: 20`.
+"""Failpoints: named points in a program at which a fault can begin, as in `when: prepared, nth: 20`.
 
 The agent's tracer (`faultlab_chaos.tracing.moments`) sets flags in a page that it shares with this process.
-At a flagged moment the thread sends itself SIGWINCH with the CRC-32 of the name. The kernel stops it for the
-tracer right there; without a tracer the signal is ignored.
+At a flagged failpoint the thread sends itself SIGWINCH with the CRC-32 of the name. The kernel stops it for
+the tracer right there; without a tracer the signal is ignored.
 """
 
 import mmap
@@ -27,17 +27,21 @@ def _shared_flags() -> mmap.mmap | bytearray:
 
 
 _flags: Final = _shared_flags()
-"""Byte 0: a fault waits for some moment. From byte 2: for one whose name hashes to that byte."""
+"""Byte 0 is set while a fault waits for any failpoint.
+
+From byte 2 on, a byte is set while a fault waits for a failpoint whose name hashes to that byte.
+"""
 _signalling: Final = threading.Lock()
 
 
 def moment(name: str) -> None:
-    """Marks a point at which a fault can begin. Only reads one byte unless a fault is waiting."""
+    """Marks a failpoint, at which a fault can begin. Only reads one byte unless a fault is waiting."""
     if _flags[0]:
         _signal_tracer(zlib.crc32(name.encode()))
 
 
 def _signal_tracer(code: int) -> None:
+    """Stops this thread for the tracer if a fault waits for the failpoint with this CRC-32."""
     if not _flags[2 + code % (_FLAG_BYTES - 2)]:
         return
     import ctypes  # Late: most processes never get here.

@@ -18,14 +18,14 @@ _SWITCH_INTERVAL_S = 0.0005
 """The disk thread asks for the interpreter lock when a sync ends; Python's default makes it wait 5 ms."""
 
 SHUTDOWN_S = 0.8
-"""A member that has not closed cleanly by then is left to the operating system."""
+"""How long a member may take to close cleanly before the process exits anyway."""
 
 EXIT_BROKEN = 70
-"""EX_SOFTWARE of sysexits.h: the process found itself in a state that it must not go on from."""
+"""EX_SOFTWARE of sysexits.h: the process is in a state from which it must not continue."""
 
 
 def end_broken(log: logging.Logger, error: BaseException, code: int = EXIT_BROKEN) -> NoReturn:
-    """Ends the process now: what has failed half-way must not answer anybody again."""
+    """Exits at once, because a member that has failed half-way through a step must not answer again."""
     log.critical("broken, ending now: %s", error, exc_info=error)
     sys.stderr.flush()
     os._exit(code)
@@ -42,7 +42,7 @@ class Member(Protocol):
     """Something that runs until it is stopped."""
 
     async def start(self) -> None:
-        """Opens everything; raises MemberError."""
+        """Opens the member's ports and starts it. Raises MemberError."""
         ...
 
     async def hand_over(self) -> None:
@@ -50,12 +50,12 @@ class Member(Protocol):
         ...
 
     async def stop(self) -> None:
-        """Closes everything."""
+        """Stops the member and closes its ports and storage."""
         ...
 
 
 class _LineFormatter(logging.Formatter):
-    """One line a record: time in UTC, level, logger, message; a traceback is folded into it."""
+    """Formats a record as one line: time in UTC, level, logger and message, with any traceback folded in."""
 
     converter = staticmethod(time.gmtime)
     default_time_format = "%Y-%m-%dT%H:%M:%S"
@@ -83,13 +83,13 @@ def run(make: Callable[[], Member]) -> None:
 async def _run(make: Callable[[], Member]) -> None:
     loop = asyncio.get_running_loop()
     stop = asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, stop.set)
+    for signal_number in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(signal_number, stop.set)
     member = make()
     try:
         await member.start()
         gc.collect()
-        gc.freeze()  # what is there now stays: later collections need not scan it
+        gc.freeze()  # objects from start-up are permanent: later collections need not scan them
         await stop.wait()
         logging.getLogger("faultlab").info("stopping")
         await member.hand_over()

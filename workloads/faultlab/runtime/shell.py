@@ -34,7 +34,7 @@ class Components:
 
 
 class MemberShell(ABC):
-    """Implements `process.Member`. A subclass assembles the components and implements `admin.Observed`."""
+    """Implements `process.Member`. A subclass assembles the components and serves the admin port's data."""
 
     def __init__(
         self, log: logging.Logger, address: PeerAddress, listen: str, components: Components
@@ -57,11 +57,11 @@ class MemberShell(ABC):
 
     async def start(self) -> None:
         """Opens the ports and starts ticking; raises ListenError."""
-        parts, ports = self._components, self._ports
-        await parts.transport.start(self._listen, ports.peer_port)
-        for port, server in parts.servers.items():
+        components, ports = self._components, self._ports
+        await components.transport.start(self._listen, ports.peer_port)
+        for port, server in components.servers.items():
             await server.start(self._listen, port)
-        parts.ticker.start()
+        components.ticker.start()
         # Importing aiohttp takes longer than a heartbeat, so a thread does it.
         admin = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.admin")
         self._admin = admin.AdminServer(self)
@@ -69,23 +69,23 @@ class MemberShell(ABC):
         self._logger.info(
             "listening on %s, ports %s for clients, %d for peers, %d for the lab",
             self._listen,
-            " and ".join(map(str, parts.servers)),
+            " and ".join(map(str, components.servers)),
             ports.peer_port,
             ports.admin_port,
         )
 
     async def stop(self) -> None:
         """Answers pending requests, then closes the ports and the storage."""
-        parts = self._components
-        parts.ticker.stop()
+        components = self._components
+        components.ticker.stop()
         self.stop_node()
         await asyncio.sleep(0)  # Flushes the replies.
-        for server in parts.servers.values():
+        for server in components.servers.values():
             server.stop()
         if self._admin is not None:
             await self._admin.stop()
-        await parts.transport.stop()
-        idle = parts.disk.close(_DISK_CLOSE_S)
+        await components.transport.stop()
+        idle = components.disk.close(_DISK_CLOSE_S)
         if not idle:
             self._logger.warning("disk still busy after %.1f s; not waiting for it", _DISK_CLOSE_S)
         self.close_storage(idle)
@@ -93,8 +93,8 @@ class MemberShell(ABC):
     async def metrics(self) -> bytes:
         """Renders the Prometheus metrics."""
         metrics = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.metrics")
-        parts = self._components
-        links, servers = parts.transport.links.values(), parts.servers.values()
+        components = self._components
+        links, servers = components.transport.links.values(), components.servers.values()
         gauges, counters, labelled = self.own_metrics()
         gauges = {
             **gauges,
@@ -106,7 +106,7 @@ class MemberShell(ABC):
         }
         counters = {
             **counters,
-            "ticks_forgotten": ("Ticks missed because the process stalled.", parts.ticker.forgotten),
+            "ticks_forgotten": ("Ticks missed because the process stalled.", components.ticker.forgotten),
             "frames_dropped": (
                 "Frames to peers that could not be sent.",
                 sum(link.dropped_frames for link in links),
@@ -114,9 +114,9 @@ class MemberShell(ABC):
             "peer_reconnects": ("Peer connections lost.", sum(link.reconnects for link in links)),
         }
         labelled = {
-            "peer_refusals": ("Peer connections refused.", "reason", parts.transport.refusals),
+            "peer_refusals": ("Peer connections refused.", "reason", components.transport.refusals),
             **labelled,
         }
-        histograms = metrics.histograms_of(parts.disk, *servers)
+        histograms = metrics.histograms_of(components.disk, *servers)
         rendered: bytes = metrics.render(gauges, counters, labelled, histograms)
         return rendered

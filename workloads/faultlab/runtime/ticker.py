@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable
 
 _EARLY_S = 0.001
-"""libuv's clock counts whole milliseconds: a timer that fires so much early is on time."""
+"""A timer that fires this much early counts as on time, because libuv's clock has whole milliseconds."""
 
 
 class Ticker:
@@ -25,7 +25,7 @@ class Ticker:
         self._next_at = 0.0
         self._handle: asyncio.TimerHandle | None = None
         self.forgotten = 0
-        """Ticks that stalls have swallowed since the start."""
+        """The number of ticks that were skipped because of stalls."""
 
     def start(self) -> None:
         """Begins to tick on the running loop."""
@@ -34,7 +34,7 @@ class Ticker:
         self._handle = loop.call_at(self._next_at, self._fire, loop)
 
     def stop(self) -> None:
-        """No tick comes after this."""
+        """Stops ticking. No tick is delivered after this call."""
         if self._handle is not None:
             self._handle.cancel()
             self._handle = None
@@ -47,7 +47,7 @@ class Ticker:
             self._on_ticks(count)
 
     def due(self, now_s: float) -> int:
-        """How many ticks to give at `now_s`, on the loop's clock; moves the schedule on."""
+        """Returns how many ticks to deliver at `now_s` on the loop's clock, and advances the schedule."""
         late_s = now_s - self._next_at
         if late_s < -min(_EARLY_S, self._tick_s / 2):
             return 0

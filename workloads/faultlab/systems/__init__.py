@@ -29,6 +29,9 @@ def package_of(system: str) -> str:
 
 
 def _exists(package: str) -> bool:
-    """A folder without `__init__.py`, such as one that has only a cache left in it, does not count."""
+    """Returns whether a package exists.
+
+    A folder without `__init__.py`, such as a leftover cache, does not.
+    """
     spec = find_spec(package)
     return spec is not None and spec.origin is not None

@@ -1,4 +1,4 @@
-"""Finds a system's simulation, and imports it only then."""
+"""Looks up a system's simulation, and imports it on demand."""
 
 from importlib import import_module
 

@@ -16,12 +16,12 @@ from .student import CodeError, Student
 from .worlds.world import Disaster, Move, World
 
 _CANDIDATES: Final = 3
-"""So many disasters are shrunk, because shrinking only finds a local minimum."""
+"""Several disasters are shrunk, because shrinking only finds a local minimum."""
 _SHRINK_ATTEMPTS: Final = 150
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="camel"):
-    """What became of an answer."""
+    """The result of checking an answer."""
 
     outcome: Literal["passed", "disaster", "error", "unwritten"]
     message: str
@@ -37,6 +37,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rena
 
 
 class _Failure(NamedTuple):
+    """A schedule that broke an invariant, and the number of steps that it took."""
+
     world: type[World]
     seed: int
     moves: list[Move]
@@ -45,56 +47,64 @@ class _Failure(NamedTuple):
 
 
 def check(name: str, code: str) -> Result:
-    """Runs an exercise's worlds with the student's code. Raises KeyError for an unknown exercise.
+    """Runs an exercise's harnesses with the student's code. Raises KeyError for an unknown exercise.
 
     It replaces functions of the protocols while it runs, so nothing else may use them in this process then.
     """
     definition = definitions()[name]
-    worlds = [_world(each) for each in definition.worlds]
+    harness_types = [_world(class_path) for class_path in definition.worlds]
     student = None
     try:
         student = Student(code, definition.functions)
         with student.installed():
-            return _search(student, worlds)
+            return _search(student, harness_types)
     except CodeError as error:
         output = student.take_output() if student else ""
         return Result(outcome=error.outcome, message=error.message, line=error.line, output=output)
 
 
 def _world(name: str) -> type[World]:
-    module, _, kind = name.partition(".")
-    world: type[World] = getattr(importlib.import_module(f"{__package__}.worlds.{module}"), kind)
-    return world
+    """Imports a harness that is named as `MODULE.CLASS`."""
+    module, _, class_name = name.partition(".")
+    harness_type: type[World] = getattr(importlib.import_module(f"{__package__}.worlds.{module}"), class_name)
+    return harness_type
 
 
 def _search(student: Student, worlds: Sequence[type[World]]) -> Result:
-    for world in worlds:
-        failures = [_shrink(student, each) for each in islice(_failures(student, world), _CANDIDATES)]
+    """Returns the smallest disaster of the first harness that finds any, or else a pass."""
+    for harness_type in worlds:
+        failures = [
+            _shrink(student, failure) for failure in islice(_failures(student, harness_type), _CANDIDATES)
+        ]
         if failures:
             return _draw(student, min(failures, key=lambda failure: failure.steps))
-    runs = sum(world.seeds for world in worlds)
+    runs = sum(harness_type.seeds for harness_type in worlds)
     message = f"No invariant broke in {runs} simulated runs, and each of them made progress."
     return Result(outcome="passed", message=message, output=student.take_output())
 
 
 def _failures(student: Student, kind: type[World]) -> Iterator[_Failure]:
     for seed in range(kind.seeds):
-        world, moves = kind(student.load), kind.schedule(Random(seed))
-        if disaster := _play(student, world, moves):
-            yield _Failure(kind, seed, moves, disaster.invariant.name, world.steps_taken)
+        harness, moves = kind(student.load), kind.schedule(Random(seed))
+        if disaster := _play(student, harness, moves):
+            yield _Failure(kind, seed, moves, disaster.invariant.name, harness.steps_taken)
 
 
 def _shrink(student: Student, failure: _Failure) -> _Failure:
+    """Returns the failure with as few moves as shrinking finds that still break the same invariant."""
     steps = failure.steps
 
     def fails(moves: list[Move]) -> bool:
-        """Fewer moves can mean more steps, if they leave more for the world's `finish` to do."""
+        """Returns whether the moves break the same invariant in no more steps.
+
+        Fewer moves can mean more steps, if they leave more for the harness's `finish` to do.
+        """
         nonlocal steps
-        world = failure.world(student.load)
-        disaster = _play(student, world, moves)
-        if disaster is None or disaster.invariant.name != failure.invariant or world.steps_taken > steps:
+        harness = failure.world(student.load)
+        disaster = _play(student, harness, moves)
+        if disaster is None or disaster.invariant.name != failure.invariant or harness.steps_taken > steps:
             return False
-        steps = world.steps_taken
+        steps = harness.steps_taken
         return True
 
     moves = shrink_list(failure.moves, fails, _SHRINK_ATTEMPTS)
@@ -102,9 +112,10 @@ def _shrink(student: Student, failure: _Failure) -> _Failure:
 
 
 def _draw(student: Student, failure: _Failure) -> Result:
-    world = failure.world(student.load)
-    world.begin_drawing()
-    disaster = _play(student, world, failure.moves)
+    """Plays a failure again while recording its steps, and returns it as a result."""
+    harness = failure.world(student.load)
+    harness.begin_drawing()
+    disaster = _play(student, harness, failure.moves)
     if disaster is None:
         raise CodeError(
             "A run went wrong, but not when it was repeated. Your code must give the same answer to the same"
@@ -115,12 +126,13 @@ def _draw(student: Student, failure: _Failure) -> Result:
         message=disaster.what,
         invariant=disaster.invariant.name,
         rule=disaster.invariant.rule,
-        run=Run(origin="simulated", settings={}, facts={}, steps=world.drawn(disaster), seed=failure.seed),
+        run=Run(origin="simulated", settings={}, facts={}, steps=harness.drawn(disaster), seed=failure.seed),
         output=student.take_output(),
     )
 
 
 def _play(student: Student, world: World, moves: Sequence[Move]) -> Disaster | None:
+    """Plays the moves with freshly loaded code, and returns the disaster or None."""
     student.take_output()
     student.load()
     try:

@@ -18,12 +18,12 @@ class Function(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     module: str
     name: str
     contract: str
-    """The stub's docstring: what comes in and what goes out. The real one would give the answer away."""
+    """The stub's docstring, with the inputs and the result. The real one would give the answer away."""
     of_class: str | None = None
 
     @property
     def path(self) -> str:
-        """Its file, below the folder that holds the package."""
+        """The path of the function's file, relative to the folder that contains the package."""
         return self.module.replace(".", "/") + ".py"
 
 
@@ -34,16 +34,16 @@ class Definition(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     title: str
     task: str
     legend: str
-    """How to read the picture of a disaster."""
+    """Explains how to read the diagram of a disaster."""
     hints: tuple[str, ...]
     afterword: str
     """Shown with the solution."""
     imports: str = ""
     solution_imports: str = ""
-    """What only the solution needs."""
+    """The imports that only the solution needs."""
     functions: tuple[Function, ...]
     worlds: tuple[str, ...]
-    """Each as `MODULE.CLASS` in `worlds/`."""
+    """The harnesses, each as `MODULE.CLASS`."""
 
 
 class Exercise(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -64,11 +64,11 @@ class Exercise(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 @cache
 def definitions() -> dict[str, Definition]:
     """Returns the exercises' files by name, in the order of the course."""
-    found = {
+    by_name = {
         path.stem: msgspec.convert(tomllib.loads(path.read_text(encoding="utf-8")), Definition)
         for path in _TEXTS.glob("*.toml")
     }
-    return dict(sorted(found.items(), key=lambda item: item[1].order))
+    return dict(sorted(by_name.items(), key=lambda item: item[1].order))
 
 
 @cache
@@ -78,7 +78,8 @@ def catalogue() -> tuple[Exercise, ...]:
 
 
 def _exercise(name: str, definition: Definition) -> Exercise:
-    stubs, solutions = [], []
+    stubs: list[str] = []
+    solutions: list[str] = []
     for function in definition.functions:
         signature, source = _read(function)
         docstring = textwrap.indent(f'"""{function.contract.strip()}\n"""', "    ")
@@ -107,11 +108,15 @@ def _read(function: Function) -> tuple[str, str]:
     text = (_PACKAGES / function.path).read_text(encoding="utf-8")
     body = ast.parse(text).body
     if function.of_class:
-        body = next(n for n in body if isinstance(n, ast.ClassDef) and n.name == function.of_class).body
-    found = next(
-        n for n in body if isinstance(n, ast.FunctionDef | ast.AsyncFunctionDef) and n.name == function.name
+        body = next(
+            node for node in body if isinstance(node, ast.ClassDef) and node.name == function.of_class
+        ).body
+    definition = next(
+        node
+        for node in body
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name == function.name
     )
     lines = text.splitlines()
-    signature = lines[found.lineno - 1 : found.body[0].lineno - 1]
-    source = lines[found.lineno - 1 : found.end_lineno]
+    signature = lines[definition.lineno - 1 : definition.body[0].lineno - 1]
+    source = lines[definition.lineno - 1 : definition.end_lineno]
     return textwrap.dedent("\n".join(signature)), textwrap.dedent("\n".join(source))

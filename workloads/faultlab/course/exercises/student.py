@@ -1,4 +1,4 @@
-"""Puts a student's functions in the place of the protocol's own, and turns their mistakes into plain words.
+"""Replaces a protocol's functions by a student's, and explains the student's mistakes in plain words.
 
 Loops are counted by calls that are added to the syntax tree, because a browser has neither signals nor
 threads. This guards against mistakes and is no sandbox: it is the student's own code, on their own machine.
@@ -25,9 +25,9 @@ from .exercise import Function
 FILE: Final = "<your code>"
 MAX_CODE_CHARACTERS: Final = 20_000
 MAX_TURNS: Final = 20_000
-"""Of all loops together, in one call."""
+"""The limit for all loops together, in one call."""
 MAX_PRINTED_CHARACTERS: Final = 5_000
-"""In one call."""
+"""The limit on what one call prints."""
 MAX_OUTPUT_LINES: Final = 30
 _MAX_MESSAGE_CHARACTERS: Final = 300
 
@@ -46,7 +46,7 @@ class CodeError(BaseException):
 
 
 class Student:
-    """One answer. Raises CodeError from every method, and from the protocol while it is installed."""
+    """A student's answer. Every method may raise CodeError, as may the protocol while this is installed."""
 
     def __init__(self, code: str, functions: Sequence[Function]) -> None:
         self._code = _compile(code)
@@ -61,7 +61,7 @@ class Student:
 
     @contextmanager
     def installed(self) -> Iterator[None]:
-        """Within this, the protocol calls the student's functions, and what they print is collected."""
+        """Makes the protocol call the student's functions within the block, and collects what they print."""
         with ExitStack() as stack:
             stack.enter_context(redirect_stdout(self._printed))
             stack.enter_context(redirect_stderr(self._printed))
@@ -109,34 +109,39 @@ class Student:
         return CodeError(f"{message} Just before, `{name}` had returned `{_short.repr(result)}`.", line)
 
     def _check_definition(self, real: Callable[..., Any]) -> None:
+        """Raises CodeError unless the student's code defines a function that can be called like `real`."""
         names = list(inspect.signature(real).parameters)
         is_async = inspect.iscoroutinefunction(real)
-        wanted = f"`{'async ' if is_async else ''}def {real.__name__}({', '.join(names)})`"
+        expected_header = f"`{'async ' if is_async else ''}def {real.__name__}({', '.join(names)})`"
         own = self._namespace.get(real.__name__)
         if not callable(own):
-            raise CodeError(f"Your code must define {wanted}, at the start of a line.")
+            raise CodeError(f"Your code must define {expected_header}, at the start of a line.")
         try:
             inspect.signature(own).bind(*names)
             fits = inspect.iscoroutinefunction(own) == is_async
         except (TypeError, ValueError):
             fits = False
         if not fits:
-            raise CodeError(f"The protocol calls your function as {wanted}.", _first_line(own))
+            raise CodeError(f"The protocol calls your function as {expected_header}.", _first_line(own))
 
     def _stand_in(self, real: Callable[..., Any]) -> Callable[..., Any]:
+        """Returns a replacement for `real` that calls the student's function and checks its result's type."""
         name, expected = real.__name__, typing.get_type_hints(real)["return"]
         parameters = list(inspect.signature(real).parameters)
         accepts = _type_check(expected)
 
-        def failed(error: BaseException, args: Sequence[Any]) -> CodeError:
-            shown = [f"{key}={_short.repr(arg)}" for key, arg in zip(parameters, args, strict=True)]
-            return _explain(error, f"`{name}`", ", ".join(each for each in shown if "object at" not in each))
+        def explain_failure(error: BaseException, args: Sequence[Any]) -> CodeError:
+            arguments = [f"{key}={_short.repr(arg)}" for key, arg in zip(parameters, args, strict=True)]
+            readable = [argument for argument in arguments if "object at" not in argument]
+            return _explain(error, f"`{name}`", ", ".join(readable))
 
-        def checked(result: Any) -> Any:
+        def check_result(result: Any) -> Any:
             line = self._return_line or _first_line(self._namespace[name])
             if not accepts(result):
-                did = f"returned `{_short.repr(result)}`" if self._return_line else "ended without `return`"
-                raise CodeError(f"`{name}` {did}, but it must return {_type_name(expected)}.", line)
+                mistake = (
+                    f"returned `{_short.repr(result)}`" if self._return_line else "ended without `return`"
+                )
+                raise CodeError(f"`{name}` {mistake}, but it must return {_type_name(expected)}.", line)
             self._last_result = name, result, line
             return result
 
@@ -145,8 +150,8 @@ class Student:
             try:
                 result = self._namespace[name](*args)
             except BaseException as error:
-                raise failed(error, args) from None
-            return checked(result)
+                raise explain_failure(error, args) from None
+            return check_result(result)
 
         async def call_async(*args: Any) -> Any:
             self._begin_call()
@@ -156,11 +161,11 @@ class Student:
             except GeneratorExit:  # Its member has crashed.
                 raise
             except BaseException as error:
-                raise failed(error, args) from None
+                raise explain_failure(error, args) from None
             if inspect.iscoroutine(result):
                 result.close()
                 raise CodeError(f"`{name}` returned a call that lacks its `await`.", self._return_line)
-            return checked(result)
+            return check_result(result)
 
         return call_async if inspect.iscoroutinefunction(real) else call
 
@@ -237,6 +242,7 @@ def _no_keyboard(*_: object) -> NoReturn:
 
 
 def _explain(error: BaseException, subject: str, arguments: str = "") -> CodeError:
+    """Converts an exception to a CodeError that points at the innermost line of the student's code."""
     lines = [
         line for frame, line in traceback.walk_tb(error.__traceback__) if frame.f_code.co_filename == FILE
     ]
@@ -265,7 +271,9 @@ def _describe(error: BaseException) -> str:
 
 
 def _printable(text: str) -> str:
-    return "".join(each if each.isprintable() else " " for each in text[:_MAX_MESSAGE_CHARACTERS])
+    return "".join(
+        character if character.isprintable() else " " for character in text[:_MAX_MESSAGE_CHARACTERS]
+    )
 
 
 def _first_line(function: Any) -> int | None:
@@ -279,7 +287,9 @@ def _alternatives(expected: Any) -> tuple[type, ...]:
 
 def _type_name(expected: Any) -> str:
     names = {bool: "True or False", type(None): "None", int: "an int", bytes: "bytes"}
-    return " or ".join(names.get(each, f"a valid `{each.__name__}`") for each in _alternatives(expected))
+    return " or ".join(
+        names.get(alternative, f"a valid `{alternative.__name__}`") for alternative in _alternatives(expected)
+    )
 
 
 def _type_check(expected: Any) -> Callable[[Any], bool]:

@@ -19,7 +19,7 @@ _DEFINITE = ("-NOTLEADER", "-BUSY", "-MOVED", "-ERR")
 
 
 class Meaning(NamedTuple):
-    """A command as the history has it."""
+    """A command as the history records it: function, key and value."""
 
     f: str
     key: str | None
@@ -28,7 +28,7 @@ class Meaning(NamedTuple):
 
 @dataclass
 class Call:
-    """One request of a client, and what became of it."""
+    """One request of a client, and its outcome."""
 
     client: str
     words: list[str]
@@ -39,7 +39,7 @@ class Call:
     outcome: EventType = "invoke"
     """`ok`; `fail` if it certainly had no effect; `info` if the client cannot know."""
     member: str = ""
-    """Who gave the answer that ended it; empty if the client gave up."""
+    """The member whose answer ended the request; empty if the client gave up."""
     result: Any = None
     """The answer, with bytes decoded."""
     results: dict[str, Result] = field(default_factory=dict)
@@ -52,7 +52,7 @@ class Call:
 
 
 class Service(Protocol):
-    """What clients need of a system; `Stage` explains each method."""
+    """The interface of a system that clients use. `Stage` explains each method."""
 
     world: World[Any]
 
@@ -83,7 +83,7 @@ class Clients:
         self.latest: dict[str, Call] = {}
         """Each client's latest request that has ended."""
         self.labels: dict[str, str] = {}
-        """What to call each write whose key was made up with `{n}`, by that key: "Ana #14"."""
+        """The label, such as "Ana #14", of each write whose key was made up with `{n}`, by that key."""
         self.numbers, self.processes = count(1), count()
         self._clients = [_Client(self, name, plan) for name, plan in clients.items()]
 
@@ -104,6 +104,7 @@ class _Client:
         self._failures = 0
 
     def plan_next(self) -> None:
+        """Schedules the next request: the script's next line, or a repeated command if that comes first."""
         plan, loop = self._plan, self._world.loop
         pause_ns = nanoseconds(plan.every_ms * self._rng.uniform(0.8, 1.2))
         repeat_ns = max(loop.now + pause_ns, nanoseconds(plan.from_ms))
@@ -149,6 +150,7 @@ class _Client:
         return [self._service.resolve(member)]
 
     def _carry(self, source: str, target: str, action: Callable[..., None], *args: Any) -> None:
+        """Runs `action` when a message from `source` reaches `target`, unless the network loses it."""
         network = self._world.network
 
         def arrive() -> None:
@@ -186,9 +188,9 @@ class _Client:
         if call.outcome != "invoke":
             return
         call.outcome = outcome
-        meaning = self._service.meaning(call.words)
-        answers_with_value = outcome == "ok" and meaning.f not in ("write", "append")
-        self._record(call, call.result if answers_with_value else meaning.value)
+        operation = self._service.meaning(call.words)
+        answers_with_value = outcome == "ok" and operation.f not in ("write", "append")
+        self._record(call, call.result if answers_with_value else operation.value)
         if outcome == "info":
             self._process = next(self._all.processes)
         if outcome != "ok":
@@ -212,5 +214,5 @@ def plain(result: Any) -> Any:
     if isinstance(result, bytes):
         return result.decode(errors="replace")
     if isinstance(result, list):
-        return [plain(part) for part in result]
+        return [plain(element) for element in result]
     return result.removeprefix("+") if isinstance(result, str) else result

@@ -1,8 +1,8 @@
 """The format of an experiment: who takes part, what clients ask, and what goes wrong when.
 
 Clients and faults are tables by name, so that a lesson's setting can address them: `faults.cut.for_ms`.
-Times are milliseconds since the members started. Wherever a member is named, `leader` stands for the one that
-leads at that moment.
+Times are milliseconds since the members started. Wherever a member is named, `leader` means the one that
+leads at that time.
 """
 
 from collections.abc import Mapping
@@ -25,7 +25,7 @@ class ExperimentError(ValueError):
 
 
 class Table(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A part of an experiment."""
+    """The base class of an experiment's tables."""
 
 
 class Link(Table, frozen=True, kw_only=True):
@@ -51,7 +51,7 @@ class Request(Table, frozen=True, kw_only=True):
     at_ms: Milliseconds
     """When it is sent, or later if the client still waits for the answer to the previous one."""
     send: str
-    """A command. `{n}` stands for a number that no other request has."""
+    """A command. `{n}` is replaced by a number that no other request has."""
     member: str | None = None
     """Replaces the client's `member` for this request."""
 
@@ -60,7 +60,7 @@ class Client(Table, frozen=True, kw_only=True):
     """A client that sends one request at a time. Each line of `script` is a step; `repeat` is background."""
 
     member: str = ANY
-    """Whom it asks: a member, `leader`, `all`, or `any`, which stays with one member until that fails."""
+    """The recipient: a member, `leader`, `all`, or `any`, which stays with one member until that fails."""
     script: Annotated[tuple[Request, ...], Meta(max_length=200)] = ()
     repeat: tuple[str, ...] = ()
     """Commands that it sends in turn."""
@@ -94,15 +94,15 @@ class Fault(Table, frozen=True, kw_only=True):
     kind: str
     at_ms: Milliseconds
     for_ms: Milliseconds | None = None
-    """By default it lasts to the end."""
+    """The fault's duration. By default it lasts to the end."""
     members: tuple[str, ...] = ()
     others: tuple[str, ...] = ()
-    """By default all other members. Clients are affected only where they are named."""
+    """The other ends of the links; by default all other members. Clients are affected only if named."""
     direction: Literal["both", "send", "receive"] = "both"
     """Which of the links, as `members` see it."""
     amount: Annotated[float, Meta(ge=-1e9, le=1e9)] = 0
     moment: str = ""
-    """A crash waits from `at_ms` on until the member reaches this moment of its protocol."""
+    """A failpoint. A crash waits from `at_ms` on until the member reaches this point of its protocol."""
     text: Annotated[str, Meta(max_length=200)] = ""
     """Replaces the sentence of the step in which it begins."""
 
@@ -112,16 +112,19 @@ class Experiment(Table, frozen=True, kw_only=True):
 
     system: str
     members: dict[str, Annotated[int, Meta(ge=0, le=9)]]
-    """How many each role has. They are called ROLE-0, ROLE-1 and so on."""
+    """The number of members of each role. They are called ROLE-0, ROLE-1 and so on."""
     settings: dict[str, Any] = {}
-    """The system's own."""
+    """The system's own settings."""
     rule: str = ""
     """A safety rule that the members break, as in `faultlab sim --break`."""
     lasts_ms: Milliseconds
     show_from_ms: Milliseconds = 0
     """The time of the first step; what happens earlier is preparation."""
     show: tuple[str, ...] = ()
-    """What becomes steps besides faults and scripted requests, in the words of the system's module."""
+    """The topics that become steps, besides faults and scripted requests.
+
+    The system's module defines them.
+    """
     network: Network = Network()
     disk_ms: Milliseconds = 0.3
     clients: Annotated[dict[str, Client], Meta(max_length=8)] = {}
@@ -137,5 +140,5 @@ def decode(table: Mapping[str, Any], shape: type[Shape], place: str = "simulated
 
 
 def nanoseconds(milliseconds: float) -> int:
-    """Converts to the simulator's unit."""
+    """Converts milliseconds to nanoseconds, the simulator's unit."""
     return round(milliseconds * 1_000_000)

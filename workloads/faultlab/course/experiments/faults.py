@@ -1,4 +1,4 @@
-"""The faults that every system knows: each is applied to machines or links, and put into words."""
+"""The faults that every system knows. Each is applied to machines or links, and described in a sentence."""
 
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
@@ -14,14 +14,14 @@ class Injected(NamedTuple):
     """A fault that has begun."""
 
     text: str
-    """The step of its beginning."""
+    """The text of the step in which the fault begins."""
     undo: Callable[[], object] = lambda: None
     end_text: str = ""
-    """The step of its end, if one can see that."""
+    """The text of the step in which the fault ends; empty if its end cannot be seen."""
 
 
 class Aim(NamedTuple):
-    """A fault, and the members that its names stand for when it begins."""
+    """A fault, and the members that its names refer to when it begins."""
 
     world: World[Any]
     fault: Fault
@@ -29,18 +29,18 @@ class Aim(NamedTuple):
     others: Sequence[str]
 
     def channels(self) -> list[Channel]:
-        """Returns the links that it affects."""
-        found = []
+        """Returns the links that the fault affects."""
+        affected: list[Channel] = []
         for member in self.members:
             for other in self.others:
                 if self.fault.direction != "receive":
-                    found.append(self.world.network.channel(member, other))
+                    affected.append(self.world.network.channel(member, other))
                 if self.fault.direction != "send":
-                    found.append(self.world.network.channel(other, member))
-        return found
+                    affected.append(self.world.network.channel(other, member))
+        return affected
 
     def links(self) -> str:
-        """Names those links: `between a and b`, `from a to b`."""
+        """Describes the affected links, as in `between a and b` or `from a to b`."""
         near, far = listed(self.members), listed(self.others)
         if self.fault.direction == "both":
             several = len(self.members) > 1 or len(self.others) > 1
@@ -57,6 +57,8 @@ class Aim(NamedTuple):
 
 
 def _change_links(aim: Aim, field: str, by: float) -> Callable[[], None]:
+    """Adds `by` to a field of each affected link, and returns the function that undoes it."""
+
     def change(amount: float) -> None:
         for channel in aim.channels():
             setattr(channel, field, getattr(channel, field) + amount)
@@ -116,8 +118,8 @@ def _stop(aim: Aim) -> Injected:
         for member in aim.members:
             aim.world.start(member)
 
-    does = aim.subject("loses power", "lose power") if power else aim.subject("crashes", "crash")
-    return Injected(f"{does}.", restart, f"{aim.subject('starts', 'start')} again.")
+    clause = aim.subject("loses power", "lose power") if power else aim.subject("crashes", "crash")
+    return Injected(f"{clause}.", restart, f"{aim.subject('starts', 'start')} again.")
 
 
 def _pause(aim: Aim) -> Injected:
@@ -173,6 +175,8 @@ _AMOUNTS = {"loss": (0, 1), "delay": (0, 60_000), "bandwidth": (1, 1e9), "drift"
 
 def check_amount(name: str, fault: Fault) -> None:
     """Raises ExperimentError for an amount that makes no sense for the kind."""
-    least, most = _AMOUNTS.get(fault.kind, (fault.amount, fault.amount))
-    if not least <= fault.amount <= most:
-        raise ExperimentError(f"faults.{name}.amount is {fault.amount:g}; it must be {least:g} to {most:g}")
+    minimum, maximum = _AMOUNTS.get(fault.kind, (fault.amount, fault.amount))
+    if not minimum <= fault.amount <= maximum:
+        raise ExperimentError(
+            f"faults.{name}.amount is {fault.amount:g}; it must be {minimum:g} to {maximum:g}"
+        )

@@ -21,7 +21,10 @@ from .stage import Stage
 
 
 class HostedStage(Stage):
-    """A subclass sets `simulated` and overrides `member`. The system's own observer checks its invariants."""
+    """A stage for a hosted protocol. A subclass sets `simulated` and overrides `describe_member`.
+
+    The system's own observer checks its invariants.
+    """
 
     simulated: ClassVar[Simulated]
     world: HostedWorld
@@ -67,7 +70,9 @@ class HostedStage(Stage):
         arity = command.spec.arity
         if len(words) < abs(arity) or 0 < arity < len(words):
             raise ExperimentError(f"{' '.join(words)!r} has the wrong number of arguments")
-        members = [name for role in command.roles for name in group.get(role, ())]
+        members: list[str] = []
+        for role in command.roles:
+            members += group.get(role, ())
         if not members:
             raise ExperimentError(f"{words[0]} needs a member with the role {' or '.join(command.roles)}")
         return members

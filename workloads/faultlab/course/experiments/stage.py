@@ -5,6 +5,7 @@ needs, and in them calls `self.story.add` for whatever a student should see.
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from itertools import product
 from typing import Any, ClassVar
 
 from faultlab.contract.member import MemberEvent
@@ -45,11 +46,11 @@ class Stage:
     def __init__(self, experiment: Experiment, seed: int) -> None:
         self.experiment = experiment
         self.violations: list[str] = []
-        """The invariants that the simulator found broken. A run goes on, to show what follows."""
+        """The invariants that the simulator found broken. The run continues, to show what follows."""
         self.fault_ns: tuple[int, int] | None = None
-        """From the beginning of the first fault to the end of the last."""
+        """The start of the first fault and the end of the last; None before any fault."""
         self.changes_ns: list[int] = []
-        """When faults began or ended so far."""
+        """The times at which faults have begun or ended so far."""
         self._in_flight: dict[int, TraceEvent] = {}
         network = NetworkOptions(delay_ns=nanoseconds(experiment.network.delay_ms), asymmetry=1.0)
         try:
@@ -71,7 +72,7 @@ class Stage:
     # What a system must provide.
 
     def build(self, streams: Streams, network: NetworkOptions, trace: Trace) -> World[Any]:
-        """Returns the world, with no member started. Raises ValueError for bad members or settings."""
+        """Returns the simulation, with no member started. Raises ValueError for bad members or settings."""
         raise NotImplementedError
 
     def serving(self, words: list[str]) -> Sequence[str]:
@@ -79,7 +80,7 @@ class Stage:
         raise NotImplementedError
 
     def submit(self, member: str, words: list[str], slot: Slot) -> None:
-        """Hands a client's command to a member, if that runs."""
+        """Hands a client's command to a member, if the member is running."""
         raise NotImplementedError
 
     def unpack(self, frame: TraceEvent) -> Sequence[Any]:
@@ -91,10 +92,10 @@ class Stage:
         raise NotImplementedError
 
     def state(self) -> tuple[Panel, ...]:
-        """Returns the state that explains what the members do."""
+        """Returns the panels that show the state behind the members' behaviour."""
         return ()
 
-    # What it may override.
+    # Hooks that a system may override.
 
     def start(self) -> None:
         """Starts the members."""
@@ -136,7 +137,7 @@ class Stage:
             )
 
     def meaning(self, words: list[str]) -> Meaning:
-        """Returns a command as the history has it."""
+        """Returns a command as the history records it."""
         match words:
             case ["GET", key]:
                 return Meaning("read", key)
@@ -154,7 +155,7 @@ class Stage:
         return (ON_LINKS | ON_MACHINES)[aim.fault.kind](aim)
 
     def at_moment(self, member: str, moment: str, strike: Callable[[], None]) -> None:
-        """Calls `strike` when a member next reaches a moment of its protocol."""
+        """Calls `strike` when a member next reaches a failpoint of its protocol."""
         del member, strike
         raise ExperimentError(f"{self.experiment.system} has no moment {moment!r}")
 
@@ -167,10 +168,10 @@ class Stage:
         del operations
         return ()
 
-    # What it can use.
+    # Helpers for subclasses.
 
     def resolve(self, name: str) -> str:
-        """Returns the member that `name` stands for now. Without a leader, `leader` is the first member."""
+        """Returns the member that `name` means now. Without a leader, `leader` is the first member."""
         if name != LEADER:
             return name
         leader = self.world.leader()
@@ -229,11 +230,12 @@ class Stage:
         return Aim(self.world, fault, members, [name for name in others if name not in members])
 
     def _arm(self, fault: Fault) -> None:
-        aim = self._aim(fault)
+        """Begins a fault now, or when its first member reaches the fault's failpoint."""
+        target = self._aim(fault)
         if fault.moment:
-            self.at_moment(aim.members[0], fault.moment, lambda: self._begin(aim))
+            self.at_moment(target.members[0], fault.moment, lambda: self._begin(target))
         else:
-            self._begin(aim)
+            self._begin(target)
 
     def _begin(self, aim: Aim) -> None:
         loop, for_ms = self.world.loop, aim.fault.for_ms
@@ -267,6 +269,7 @@ class Stage:
             self.violations.append(event.text)
 
     def _listen_to(self, name: str) -> None:
+        """Stamps a new process's events with its member's logical clocks, and passes them to `on_event`."""
         machine = self.world.machines[name]
         assert machine.process is not None
 
@@ -278,25 +281,28 @@ class Stage:
         machine.process.watch.events.stamp_with(stamp)
 
     def _picture(self) -> Picture:
-        members = []
+        members: list[Member] = []
         for name, machine in self.world.machines.items():
             if machine.process is None:
                 members.append(Member(name=name, state="down"))
             else:
-                own = self.member(name)
+                described = self.member(name)
                 state: Any = "paused" if machine.paused else "up"
-                caption = _shortened(own.caption)
-                members.append(Member(name=name, role=own.role, caption=caption, tone=own.tone, state=state))
+                caption = _shortened(described.caption)
+                members.append(
+                    Member(name=name, role=described.role, caption=caption, tone=described.tone, state=state)
+                )
         for name in self.experiment.clients:
             call = self.clients.latest.get(name)
             caption, tone = (_shortened(shown(call)), _TONES[call.outcome]) if call else ("", "plain")
             members.append(Member(name=name, role="client", caption=caption, tone=tone))
         names = [member.name for member in members]
         hears = self.world.network.hears
-        cut = tuple((source, target) for source in names for target in names if not hears(target, source))
+        cut = tuple((source, target) for source, target in product(names, names) if not hears(target, source))
         return Picture(tuple(members), cut, self.state())
 
     def _check(self) -> None:
+        """Raises ExperimentError if the experiment names unknown members, topics, commands or faults."""
         experiment = self.experiment
         everybody = (*self.names, *experiment.clients)
         if not self.names or len(set(everybody)) < len(everybody):
@@ -307,8 +313,8 @@ class Stage:
         for name, link in experiment.network.links.items():
             _among(f"network.links.{name}", (*link.members, *link.others), everybody)
         for name, client in experiment.clients.items():
-            asked = [client.member, *(request.member for request in client.script if request.member)]
-            _among(f"clients.{name}.member", asked, (*self.names, LEADER, ANY, ALL))
+            recipients = [client.member, *(request.member for request in client.script if request.member)]
+            _among(f"clients.{name}.member", recipients, (*self.names, LEADER, ANY, ALL))
             for command in (*client.repeat, *(request.send for request in client.script)):
                 self.serving(command.split() or [""])
         for name, fault in experiment.faults.items():
@@ -317,13 +323,13 @@ class Stage:
                 allowed = everybody if fault.kind in ON_LINKS else self.names
                 _among(f"faults.{name}", (*fault.members, *fault.others), (*allowed, LEADER))
                 check_amount(name, fault)
-                aim = self._aim(fault)
-                if not aim.members or (fault.kind in ON_LINKS and not aim.others):
+                target = self._aim(fault)
+                if not target.members or (fault.kind in ON_LINKS and not target.others):
                     raise ExperimentError(f"faults.{name} affects nobody: check its members and others")
 
 
 def shown(call: Call) -> str:
-    """Returns the end of a request in a word or two."""
+    """Describes the outcome of a request in a word or two."""
     if call.outcome != "ok":
         return "error" if call.member else "no answer"
     return "nothing" if call.result is None else str(call.result)

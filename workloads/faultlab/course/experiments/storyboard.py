@@ -42,13 +42,13 @@ class Storyboard:
         self._rounds: dict[object, _Draft] = {}
 
     def add(self, text: str, arrows: Iterable[Message] = (), *, essential: bool = True) -> None:
-        """Adds a step of now. One that is not essential is left out if the run has too many."""
+        """Adds a step at the current time. An inessential step is left out if the run has too many."""
         if self._loop.now >= self._from_ns:
             self._drafts.append(_Draft(self._loop.now, text, essential, arrows=list(arrows)))
             self._draw_soon(self._drafts[-1])
 
     def add_at_once(self, text: str, arrows: Iterable[Message]) -> None:
-        """Adds an inessential step whose picture does not yet show what the arrows cause."""
+        """Adds an inessential step whose snapshot does not yet show what the arrows cause."""
         if self._loop.now >= self._from_ns:
             self._drafts.append(
                 _Draft(self._loop.now, text, False, arrows=list(arrows), picture=self._picture())
@@ -69,7 +69,10 @@ class Storyboard:
         *,
         routine: bool = False,
     ) -> None:
-        """Shows all arrows of one round, such as a broadcast or its answers, in one step."""
+        """Adds an arrow to the one step that shows its round, such as a broadcast or its replies.
+
+        `describe` builds the step's text from all arrows of the round so far.
+        """
         if self._loop.now < self._from_ns:
             return
         if round_ not in self._rounds or self._loop.now - self._rounds[round_].at_ns > self._round_ns:
@@ -85,11 +88,14 @@ class Storyboard:
                 self._draw_soon(draft)
 
     def steps(self) -> tuple[Step, ...]:
-        """Returns at most MOST_STEPS. The latest inessential ones go first, then those before the last."""
+        """Returns at most `MAX_STEPS` steps.
+
+        The latest inessential steps are dropped first, and then the steps just before the last.
+        """
         kept = list(self._drafts)
         while len(kept) > MOST_STEPS:
-            spare = [place for place, draft in enumerate(kept) if not draft.essential]
-            del kept[spare[-1] if spare else -2]
+            inessential = [index for index, draft in enumerate(kept) if not draft.essential]
+            del kept[inessential[-1] if inessential else -2]
         return tuple(
             Step(
                 at_ms=round(draft.at_ns / MS, 1),
@@ -105,10 +111,10 @@ class Storyboard:
 
     def _draw_soon(self, draft: _Draft) -> None:
         # The simulator reports a message before its receiver has handled it, and a step shows the result.
-        def draw() -> None:
+        def take() -> None:
             draft.picture = self._picture()
 
-        self._loop.after(0, draw)
+        self._loop.after(0, take)
 
 
 def listed(names: Iterable[str]) -> str:
@@ -120,7 +126,7 @@ def listed(names: Iterable[str]) -> str:
 def exchange(arrows: Sequence[Message], what: str = "") -> str:
     """Describes arrows with one label: `a sends Prepare to b and c. Nothing arrives at c.`
 
-    `what` replaces the label.
+    `phrase` replaces the label.
     """
     senders = sorted({arrow.source for arrow in arrows})
     targets = sorted({arrow.target for arrow in arrows} - {*senders})

@@ -17,14 +17,14 @@ class Fact(NamedTuple):
     """Something that is measured in a run."""
 
     name: str
-    """As conditions and placeholders have it: `write_gap_ms`."""
+    """The name in conditions and placeholders, such as `write_gap_ms`."""
     unit: Unit
     title: str
     """What it means, as the heading of a row when two runs are compared: `Longest time without a write`."""
 
 
 def declarations() -> Iterator[tuple[str, Fact]]:
-    """Every fact, with the module that declares it."""
+    """Yields a (module name, fact) pair for every declared fact."""
     for module in pkgutil.iter_modules(__path__):
         for fact in getattr(importlib.import_module(f"{__name__}.{module.name}"), "FACTS", ()):
             yield module.name, fact
@@ -32,5 +32,5 @@ def declarations() -> Iterator[tuple[str, Fact]]:
 
 @functools.cache
 def declared() -> Mapping[str, Fact]:
-    """Every fact by its name."""
+    """Returns every declared fact by its name."""
     return {fact.name: fact for _, fact in declarations()}

@@ -81,12 +81,12 @@ def _counts_and_latencies(
         before = [operation for operation in operations if _completed(operation) < fault[0]]
         during = [op for op in operations if fault[0] <= op.start and _completed(op) <= fault[1]]
     facts: dict[str, Value] = {}
-    for suffix, some in (("", operations), ("_in_fault", during)):
-        answered = sum(map(_answered, some))
+    for suffix, subset in (("", operations), ("_in_fault", during)):
+        answered = sum(map(_answered, subset))
         facts[f"{kind}s_ok{suffix}"] = answered
-        facts[f"{kind}s_failed{suffix}"] = len(some) - answered
-    for suffix, some in (("", before), ("_in_fault", during)):
-        if latencies := [_completed(op) - op.start for op in some if _answered(op)]:
+        facts[f"{kind}s_failed{suffix}"] = len(subset) - answered
+    for suffix, subset in (("", before), ("_in_fault", during)):
+        if latencies := [_completed(op) - op.start for op in subset if _answered(op)]:
             facts[f"{kind}_ms{suffix}"] = round(median(latencies) / 1e6, 1)
     return facts
 
@@ -108,8 +108,8 @@ def write_rate(operations: Sequence[Operation]) -> Series:
         if operation.is_write and operation.outcome == "ok":
             counts[int(_completed(operation) / width_ns)] += 1
     points = [
-        (round((n + 0.5) * width_ns / 1e6, 1), round(count * 1e9 / width_ns, 1))
-        for n, count in enumerate(counts)
+        (round((bucket + 0.5) * width_ns / 1e6, 1), round(count * 1e9 / width_ns, 1))
+        for bucket, count in enumerate(counts)
     ]
     return Series(title="Acknowledged writes a second", points=tuple(points))
 
@@ -124,12 +124,12 @@ def _completed(operation: Operation) -> int:
 
 
 def _answered(operation: Operation) -> bool:
-    """A compare-and-set that found another value was served all the same."""
+    """Returns whether an operation was served, which includes a compare-and-set that found another value."""
     return operation.outcome == "ok" or operation.error == UNEQUAL
 
 
 def _longest_gap(operations: Sequence[Operation]) -> int:
-    """The longest time without a success, from the first request to the end of the last."""
+    """Returns the longest time without a success, from the first request to the end of the last."""
     if not operations:
         return 0
     successes = [_completed(operation) for operation in operations if _answered(operation)]
@@ -151,7 +151,10 @@ def _reads(operations: Sequence[Operation]) -> list[Operation]:
 
 
 def _write_ends(operations: Sequence[Operation]) -> dict[Any, float]:
-    """Returns by when each value of a register was written at the latest. It starts as None."""
+    """Returns the latest time at which each value of a register may have been written.
+
+    The initial value None has the time -1, and a write without an end has infinity.
+    """
     ends: dict[Any, float] = {None: -1}
     for operation in operations:
         if operation.is_write and operation.outcome != "fail":
@@ -161,7 +164,7 @@ def _write_ends(operations: Sequence[Operation]) -> dict[Any, float]:
 
 
 def _elements(result: Any) -> set[Any]:
-    """The lab's lists are read as one text, in which each element ends with a comma."""
+    """Returns the elements of a list that was read. The lab's lists are one text, with a comma after each."""
     if isinstance(result, str):
         return {f"{element}," for element in result.split(",")[:-1]}
     return set(map(freeze, result or ()))
@@ -201,7 +204,7 @@ def _lost_writes(operations: Sequence[Operation]) -> int:
 
 def _events(operations: Sequence[Operation]) -> list[Event]:
     """Restores the history, which is what the check of linearizability takes."""
-    numbered = []
+    numbered: list[tuple[int, Event]] = []
     for op in operations:
         numbered.append(
             (op.index, Event(op.process, "invoke", op.f, op.key, op.value, op.start, model=op.model))

@@ -46,7 +46,8 @@ def decision_facts(operations: Sequence[Operation]) -> dict[str, Value]:
 
 def agreement_facts(events: Iterable[tuple[str, HasFacts]]) -> dict[str, Value]:
     """Compares the decisions of the members that never lied. Each event comes with its member."""
-    liars, decided = set(), {}
+    liars: set[str] = set()
+    decided: dict[str, object] = {}
     for member, event in events:
         if any(with_facts([event], Lying)):
             liars.add(member)
@@ -58,12 +59,12 @@ def agreement_facts(events: Iterable[tuple[str, HasFacts]]) -> dict[str, Value]:
 
 def counter_facts(operations: Sequence[Operation]) -> dict[str, Value]:
     """Compares the highest value of each counter with the increments that can have taken effect."""
-    asked = Counter(op.key for op in operations if op.f == "incr" and op.outcome != "fail")
+    increments = Counter(op.key for op in operations if op.f == "incr" and op.outcome != "fail")
     highest: Counter[str | None] = Counter()
     for operation in operations:
-        if operation.key in asked and operation.outcome == "ok":
+        if operation.key in increments and operation.outcome == "ok":
             highest[operation.key] = max(highest[operation.key], int(operation.result or 0))
-    return {"extra_increments": (highest - asked).total()}
+    return {"extra_increments": (highest - increments).total()}
 
 
 def foreign_facts(operations: Sequence[Operation]) -> dict[str, Value]:

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 from faultlab.checker.books import BOOKS, Audit, mails_once
 from faultlab.contract.facts import Facts
 from faultlab.contract.facts.shop import Doubt, Resolution
-from faultlab.contract.shop import LOCKED, UNDONE_BY
+from faultlab.contract.shop import LOCKED, UNDONE_BY, OrderRow
 from faultlab.course.facts import Fact
 from faultlab.course.run import Value
 from faultlab.history.operations import Operation
@@ -54,21 +54,23 @@ class ModelState(NamedTuple):
 
 
 def request_facts(operations: Sequence[Operation], fault: tuple[int, int] | None) -> dict[str, Value]:
-    """What customers saw. The operations are those of the load's workload `customer`."""
+    """Returns the facts about what customers saw. The operations are those of the workload `customer`."""
     orders, reads = placements(operations), customers_reads(operations)
-    half_done = {order for read in reads for order in half_done_in(read)}
+    half_done: set[str] = set()
+    for customer_read in reads:
+        half_done.update(half_done_in(customer_read))
     facts: dict[str, Value] = {
-        "orders_blocked": sum(LOCKED in (each.error or "") for each in operations),
+        "orders_blocked": sum(LOCKED in (operation.error or "") for operation in operations),
         "half_done_seen": len(half_done),
         "own_orders_missed": sum(bool(own_orders_missing(read, orders)) for read in reads),
         "slowest_order_read_ms": max(map(_duration_ms, reads), default=0),
     }
     if fault is None:
         return facts
-    answered = [each for each in orders.values() if each.outcome == "ok"]
-    before = [each for each in answered if (each.end or 0) < fault[0]]
-    during = [each for each in answered if fault[0] <= each.start < fault[1]]
-    facts["orders_confirmed_in_fault"] = sum(each.result == "confirmed" for each in during)
+    answered = [order for order in orders.values() if order.outcome == "ok"]
+    before = [order for order in answered if (order.end or 0) < fault[0]]
+    during = [order for order in answered if fault[0] <= order.start < fault[1]]
+    facts["orders_confirmed_in_fault"] = sum(order.result == "confirmed" for order in during)
     if before:
         facts["order_answer_ms"] = median(map(_duration_ms, before))
     if during:
@@ -79,9 +81,9 @@ def request_facts(operations: Sequence[Operation], fault: tuple[int, int] | None
 def book_facts(
     audits: Sequence[Audit], operations: Sequence[Operation], fault: tuple[int, int] | None
 ) -> dict[str, Value]:
-    """What the four databases say once the shop is idle."""
+    """Returns the facts about what the four databases contain once the shop is idle."""
 
-    def broken(rule: str) -> int:
+    def count_violations(rule: str) -> int:
         return sum(len(list(BOOKS[rule](audit))) for audit in audits)
 
     paid_not_shipped = compensations = 0
@@ -91,9 +93,9 @@ def book_facts(
             if order in audit.orders and audit.orders[order].state == "rejected":
                 compensations += sum(audit.counts[order, effect] for effect in UNDONE_BY.values())
     facts: dict[str, Value] = {
-        "orders_half_done": broken("ordersFinished"),
-        "orders_invented": broken("effectsHaveOrders"),
-        "steps_repeated": broken("effectsOnce"),
+        "orders_half_done": count_violations("ordersFinished"),
+        "orders_invented": count_violations("effectsHaveOrders"),
+        "steps_repeated": count_violations("effectsOnce"),
         "paid_not_shipped": paid_not_shipped,
         "compensations": compensations,
         "mails_repeated": sum(len(list(mails_once(audit))) for audit in audits),
@@ -108,10 +110,10 @@ def book_facts(
 
 
 def report_facts(reports: Sequence[Report]) -> dict[str, Value]:
-    """What the members reported, in the order of time."""
+    """Returns the facts about the members' events. `reports` must be in order of time."""
     facts: dict[str, Value] = {
-        "duplicates_ignored": sum(each.type == "DuplicateIgnored" for each in reports),
-        "steps_timed_out": sum(each.type == "StepTimedOut" for each in reports),
+        "duplicates_ignored": sum(report.type == "DuplicateIgnored" for report in reports),
+        "steps_timed_out": sum(report.type == "StepTimedOut" for report in reports),
     }
     began_ns: dict[str, int] = {}
     ended_ns: dict[str, int] = {}
@@ -127,7 +129,8 @@ def report_facts(reports: Sequence[Report]) -> dict[str, Value]:
         return facts
     if began_ns.keys() - ended_ns.keys():
         return facts | {"doubt_outcome": "never decided"}
-    # On a busy machine a slow vote causes a short doubt too.
+    # On a busy machine a slow vote also leaves an order in doubt for a short time, so the longest wait
+    # counts.
     longest = max(began_ns, key=lambda order: ended_ns[order] - began_ns[order])
     facts["in_doubt_s"] = (ended_ns[longest] - began_ns[longest]) / 1e9
     facts["doubt_outcome"] = min(outcomes[longest]) if len(outcomes[longest]) == 1 else "split"
@@ -147,24 +150,30 @@ def replay_facts(states: Iterable[ModelState]) -> dict[str, Value]:
 
 
 def placements(operations: Sequence[Operation]) -> dict[str, Operation]:
-    """The request that placed each order."""
-    return {each.value["order"]: each for each in operations if each.f == "order"}
+    """Returns the request that placed each order, by the order's id."""
+    return {operation.value["order"]: operation for operation in operations if operation.f == "order"}
 
 
 def customers_reads(operations: Sequence[Operation]) -> list[Operation]:
-    """The answered reads, without the audits, which have no value."""
+    """Returns the answered reads, without the audits, which have no value."""
     return [
-        each for each in operations if each.f == "read" and each.outcome == "ok" and each.value is not None
+        operation
+        for operation in operations
+        if operation.f == "read" and operation.outcome == "ok" and operation.value is not None
     ]
 
 
 def half_done_in(read: Operation) -> list[str]:
-    """The orders that a read showed between two steps."""
+    """Returns the orders that a read showed between two steps."""
     return [order for order, state in read.result.items() if state in ("reserved", "charged")]
 
 
 def own_orders_missing(read: Operation, orders: dict[str, Operation]) -> list[str]:
-    """A read's value lists the orders that its customer has placed and not yet seen."""
+    """Returns the customer's orders that were acknowledged before a read began, but are missing from its
+    result.
+
+    A read's value lists the orders that its customer has placed and not yet seen.
+    """
     ends = {order: orders[order].end for order in read.value if order in orders and order not in read.result}
     return [order for order, end in ends.items() if end is not None and end <= read.start]
 
@@ -176,17 +185,19 @@ def _duration_ms(operation: Operation) -> float:
 def _times_until_ms(
     states: set[str], audits: Sequence[Audit], operations: Sequence[Operation], fault: tuple[int, int]
 ) -> list[float]:
-    """How long each order that was placed during the fault took to reach one of these states.
+    """Returns how long each order that was placed during the fault took to reach one of these states.
 
     Two-phase commit answers with the final state. A saga answers "pending", and the order's row has the time.
     """
-    rows = {row.id: row for audit in audits for row in audit.books.orders if row.state in states}
-    times_ms = []
-    for each in operations:
-        if each.f != "order" or each.outcome != "ok" or not fault[0] <= each.start < fault[1]:
+    rows: dict[str, OrderRow] = {}
+    for audit in audits:
+        rows.update({stored.id: stored for stored in audit.books.orders if stored.state in states})
+    times_ms: list[float] = []
+    for operation in operations:
+        if operation.f != "order" or operation.outcome != "ok" or not fault[0] <= operation.start < fault[1]:
             continue
-        if each.result in states:
-            times_ms.append(_duration_ms(each))
-        elif row := rows.get(each.value["order"]):
+        if operation.result in states:
+            times_ms.append(_duration_ms(operation))
+        elif row := rows.get(operation.value["order"]):
             times_ms.append((row.changed_us - row.placed_us) / 1000)
     return times_ms

@@ -72,7 +72,7 @@ def side_facts(
 
 
 def request_facts(operations: Sequence[Operation]) -> dict[str, Value]:
-    """Says how the clients fared in the whole run."""
+    """Returns the share of requests that were served in the whole run, and the slowest success."""
     ended = [operation for operation in operations if operation.completed is not None]
     took_ns = [op.end - op.start for op in ended if op.outcome == "ok" and op.end is not None]
     if not took_ns:
@@ -81,7 +81,10 @@ def request_facts(operations: Sequence[Operation]) -> dict[str, Value]:
 
 
 def copy_facts(operations: Sequence[Operation], fault: tuple[int, int] | None) -> dict[str, Value]:
-    """Says what reads showed of a store's copies. Whether they agree is known only if all were read last."""
+    """Returns the facts that reads showed about a store's copies.
+
+    Whether the copies agree is known only if all were read at the end.
+    """
     reads = [op for op in operations if op.outcome == "ok" and not op.is_write]
     siblings = [len(read.result or ()) if read.model == "siblings" else 1 for read in reads]
     failed = {(op.key, op.value) for op in operations if op.f == "write" and op.outcome != "ok"}
@@ -113,7 +116,9 @@ def _lost_changes(operations: Sequence[Operation]) -> int:
             lost += max(0, len(due) - int(read.result or 0))
         elif due and due[0].f == "update":
             # An update without a reply may have replaced values too.
-            replaced = {value for change in changes[key] for value in change.value["replaces"]}
+            replaced: set[str] = set()
+            for update in changes[key]:
+                replaced.update(update.value["replaces"])
             lost += len({change.value["value"] for change in due} - replaced - set(read.result or ()))
     return lost
 
@@ -124,10 +129,10 @@ def _reads_went_back(reads: Iterable[Operation]) -> int:
     for read in sorted(reads, key=lambda read: read.end or 0):
         by_key[read.key].append(read)
     count = 0
-    for of_key in by_key.values():
-        ends = [read.end or 0 for read in of_key]
-        newest = list(accumulate((read.version or 0 for read in of_key), max))
-        for read in of_key:
+    for key_reads in by_key.values():
+        ends = [read.end or 0 for read in key_reads]
+        newest = list(accumulate((read.version or 0 for read in key_reads), max))
+        for read in key_reads:
             earlier = bisect_left(ends, read.start)
             if earlier and (read.version or 0) < newest[earlier - 1]:
                 count += 1
@@ -148,15 +153,16 @@ def repair_facts(reports: Iterable[Repairs]) -> dict[str, Value]:
 def clock_facts(stamps: Sequence[Stamp]) -> dict[str, Value]:
     """Compares wall clocks and Lamport times with the true order, which the vectors give."""
     stamps = stamps[-_MOST_STAMPS:]
-    by_wall_clock, by_lamport_time = set(), set()
+    by_wall_clock: set[int] = set()
+    by_lamport_time: set[int] = set()
     concurrent = ordered = 0
     for pair in combinations(enumerate(stamps), 2):
-        (_, one), (_, other) = pair
-        if one.concurrent_with(other):
+        (_, first), (_, second) = pair
+        if first.concurrent_with(second):
             concurrent += 1
-            ordered += one.lamport != other.lamport
+            ordered += first.lamport != second.lamport
             continue
-        (_, cause), (number, effect) = pair if one.happened_before(other) else pair[::-1]
+        (_, cause), (number, effect) = pair if first.happened_before(second) else pair[::-1]
         # RFC 3339 times of one format sort as text.
         if effect.wall_time < cause.wall_time:
             by_wall_clock.add(number)
@@ -174,10 +180,10 @@ def clock_facts(stamps: Sequence[Stamp]) -> dict[str, Value]:
 
 
 def load_facts(pictures: Iterable[LoadPicture]) -> dict[str, Value]:
-    """Compares the busiest node with an even load, over all these pictures together."""
+    """Compares the busiest node with an even load, over all these snapshots together."""
     loads: dict[str, float] = defaultdict(float)
-    for picture in pictures:
-        for node, load in picture.nodes.items():
+    for snapshot in pictures:
+        for node, load in snapshot.nodes.items():
             loads[node] += load
     total = sum(loads.values())
     if not total:

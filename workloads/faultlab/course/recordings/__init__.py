@@ -18,19 +18,26 @@ FOLDER: Final = Path(__file__).parent
 
 
 def offered(lesson: Lesson) -> list[dict[str, Value]]:
-    """Every choice of the lesson's settings."""
+    """Returns every combination of values for the lesson's settings."""
     names = [setting.name for setting in lesson.settings]
-    values = ([choice.value for choice in setting.values] for setting in lesson.settings)
-    return [dict(zip(names, chosen, strict=True)) for chosen in itertools.product(*values)]
+    all_choices = itertools.product(*(setting.values for setting in lesson.settings))
+    combinations: list[dict[str, Value]] = []
+    for choices in all_choices:
+        values = [choice.value for choice in choices]
+        combinations.append(dict(zip(names, values, strict=True)))
+    return combinations
 
 
 def path_of(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Path:
-    """`LESSON.VALUE.json`. Raises CourseError for a setting that the lesson does not offer."""
+    """Returns a recording's path, `LESSON.VALUE.json`.
+
+    Raises CourseError for a setting that is not offered.
+    """
     return FOLDER / ".".join([lesson.name, *map(spelled, lesson.resolve(settings).values()), "json"])
 
 
 def load(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> Run:
-    """Raises CourseError if there is no such recording."""
+    """Loads the recorded run for these settings. Raises CourseError if there is none."""
     path = path_of(lesson, settings)
     try:
         return msgspec.json.decode(path.read_bytes(), type=Run)

@@ -26,6 +26,8 @@ class Action(NamedTuple):
 
 
 class _Form(NamedTuple):
+    """How many members a verb names, and the number that may or must follow them."""
+
     members: int
     numbers: range | None = None
     needs_number: bool = False
@@ -79,7 +81,7 @@ def parse_action(text: str, verbs: Collection[str], members: Collection[str]) ->
 
 
 def parse_number(text: str, allowed: range, subject: str) -> int:
-    """Raises CourseError, whose sentence begins with `subject`."""
+    """Parses an integer within `allowed`. Raises CourseError, whose message begins with `subject`."""
     if re.fullmatch(r"-?[0-9]{1,9}", text) and int(text) in allowed:
         return int(text)
     kind = "a whole number" if allowed.step == 1 else f"a multiple of {allowed.step}"
@@ -87,9 +89,9 @@ def parse_number(text: str, allowed: range, subject: str) -> int:
 
 
 def quoted(text: str) -> str:
-    """Quotes a part of a link for an error message: short, and without characters that do not print."""
-    shown = "".join(letter if letter.isprintable() else "?" for letter in text[:_LONGEST_QUOTE])
-    return f"“{shown}{'…' if len(text) > _LONGEST_QUOTE else ''}”"
+    """Quotes text from a link for an error message: shortened, and without unprintable characters."""
+    printable = "".join(letter if letter.isprintable() else "?" for letter in text[:_LONGEST_QUOTE])
+    return f"“{printable}{'…' if len(text) > _LONGEST_QUOTE else ''}”"
 
 
 def _usage(verb: str) -> str:

@@ -2,6 +2,7 @@
 
 import tomllib
 from functools import cache
+from itertools import chain
 from pathlib import Path
 
 import msgspec
@@ -25,7 +26,7 @@ class Goal(_Table, frozen=True, kw_only=True):
 
 
 class Move(_Table, frozen=True, kw_only=True):
-    """A part of a solution."""
+    """One stage of a solution, with a note that explains its actions."""
 
     note: str
     actions: tuple[str, ...]
@@ -38,7 +39,7 @@ class Challenge(_Table, frozen=True, kw_only=True):
     system: str
     title: str
     short_title: str
-    """For a menu."""
+    """The title for a menu."""
     text: str
     settings: dict[str, Value]
     safe_settings: dict[str, Value]
@@ -58,18 +59,18 @@ class Challenge(_Table, frozen=True, kw_only=True):
     @property
     def solution_actions(self) -> tuple[str, ...]:
         """All actions of the solution."""
-        return tuple(action for move in self.solution for action in move.actions)
+        return tuple(chain.from_iterable(move.actions for move in self.solution))
 
 
 @cache
 def challenges() -> tuple[Challenge, ...]:
-    """Returns all of them, the easiest of each system first."""
+    """Returns all challenges, the easiest of each system first."""
     tables = tomllib.loads(Path(__file__).with_name("challenges.toml").read_text(encoding="utf-8"))
     return msgspec.convert(tables["challenges"], tuple[Challenge, ...])
 
 
 def challenge_named(name: str, system: str) -> Challenge:
-    """Raises CourseError."""
+    """Returns a system's challenge by name. Raises CourseError if there is none."""
     known = {challenge.name: challenge for challenge in challenges() if challenge.system == system}
     if name not in known:
         raise CourseError(f"{system} has no challenge {quoted(name)}; choose from {', '.join(known)}")

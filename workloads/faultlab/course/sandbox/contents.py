@@ -8,9 +8,9 @@ from .systems import SYSTEMS
 
 def contents() -> list[SystemEntry]:
     """Returns each system with its challenges."""
-    entries = []
+    entries: list[SystemEntry] = []
     for system in SYSTEMS.values():
-        its_challenges = tuple(
+        system_challenges = tuple(
             ChallengeEntry(
                 name=challenge.name,
                 title=challenge.title,
@@ -27,7 +27,7 @@ def contents() -> list[SystemEntry]:
                 about=system.about,
                 why_it_lacks=system.why_it_lacks,
                 link=link(Start(system=system.name)),
-                challenges=its_challenges,
+                challenges=system_challenges,
             )
         )
     return entries

@@ -18,17 +18,17 @@ class Flight(Part, frozen=True, kw_only=True):
     """A message on its way."""
 
     number: int
-    """Stays the same while it travels."""
+    """Identifies the message while it travels."""
     source: str
     target: str
     place: int
-    """Among those on its link, from 1 for the oldest. `drop` and `delay` name it so."""
+    """The message's position on its link, from 1 for the oldest. `drop` and `delay` name it by this."""
     label: str
-    """A word or two, for the picture."""
+    """A word or two, for the diagram."""
     text: str
     tone: Tone = "plain"
     routine: bool = False
-    """A heartbeat or the like, at which a step does not stop."""
+    """Whether this is a heartbeat or the like, at which a step does not stop."""
     flown_ms: float
     left_ms: float
 
@@ -37,7 +37,7 @@ class Note(Part, frozen=True, kw_only=True):
     """Something that has happened."""
 
     position: int
-    """The first position at which it has."""
+    """The first position of the tape at which it has happened."""
     at_ms: int
     text: str
     tone: Tone = "plain"
@@ -53,7 +53,7 @@ class Request(Part, frozen=True, kw_only=True):
     start_ms: int
     end_ms: int | None = None
     blamed: bool = False
-    """It is among the few that the checker names as its proof."""
+    """Whether the request is among the few that the checker names as its proof."""
 
 
 class Check(Part, frozen=True, kw_only=True):
@@ -112,14 +112,14 @@ class Task(Part, frozen=True, kw_only=True):
     """Leads to the same actions with the weakness taken away, or with it back."""
     solution_link: str
     guide: str = ""
-    """During a replay of the solution: what the next ones do."""
+    """A note on the current actions, during a replay of the solution."""
 
 
 class View(Part, frozen=True, kw_only=True):
     """The sandbox at one position."""
 
     link: str
-    """Reproduces it, with all later actions too."""
+    """The link that reproduces this view, including all later actions."""
     start_link: str
     """Leads to the same sandbox without any action."""
     system: str
@@ -132,9 +132,9 @@ class View(Part, frozen=True, kw_only=True):
     now_ms: int
     members: tuple[Member, ...]
     offers: dict[str, tuple[str, ...]]
-    """For each machine, the verbs that would have an effect on it now. Spare machines have `add`."""
+    """The verbs that would have an effect on each machine now. Spare machines have `add`."""
     verbs: tuple[str, ...]
-    """All that the student may use here."""
+    """All verbs that the student may use here."""
     left_column: tuple[str, ...]
     """The members that are drawn opposite the others. Without any, all form a ring."""
     timers: dict[str, float]
@@ -143,9 +143,9 @@ class View(Part, frozen=True, kw_only=True):
     flights: tuple[Flight, ...]
     state: tuple[Panel, ...]
     notes: tuple[Note, ...]
-    """The latest, oldest first."""
+    """The latest notes, oldest first."""
     requests: tuple[Request, ...]
-    """The latest, and any earlier ones that are blamed."""
+    """The latest requests, and any earlier ones that are blamed."""
     verdict: Verdict
 
 

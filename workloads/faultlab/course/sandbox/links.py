@@ -19,7 +19,7 @@ from .systems import System, spell, system_named
 MOST_ACTIONS: Final = 1000
 MOST_REQUESTS: Final = 100
 MOST_CHARACTERS: Final = 36_000
-"""Enough for the most actions, each of the longest kind."""
+"""The limit on a link's length. It is enough for the most actions, each of the longest kind."""
 _POSITIONS: Final = range(MOST_ACTIONS + MOST_TIME_MS // TICK_MS + 1)
 
 
@@ -28,7 +28,7 @@ class Start(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
 
     system: str
     settings: dict[str, Value] = {}
-    """Those that differ from the defaults. A challenge has its own."""
+    """The settings that differ from the defaults. A challenge has its own."""
     challenge: str = ""
     safe: bool = False
     """Whether the challenge runs without its weakness, for comparison."""
@@ -44,7 +44,7 @@ class Setup(NamedTuple):
 
     system: System
     settings: dict[str, Value]
-    """All of them."""
+    """The value of every setting."""
     challenge: Challenge | None
 
     @property
@@ -60,7 +60,7 @@ class Setup(NamedTuple):
 
 
 def setup_of(start: Start) -> Setup:
-    """Raises CourseError."""
+    """Looks up the system, settings and challenge that a start names. Raises CourseError."""
     system = system_named(start.system)
     if not start.challenge:
         if start.safe:
@@ -101,7 +101,7 @@ def link(start: Start) -> str:
 
 
 def spell_link(start: Start) -> str:
-    """Like `link`, for a state that is known to be valid."""
+    """Returns the fragment for a state that is known to be valid, without checking it as `link` does."""
     fields = {"sandbox": start.system} | {name: spell(value) for name, value in start.settings.items()}
     if start.challenge:
         fields["challenge"] = start.challenge

@@ -47,7 +47,7 @@ class System(NamedTuple):
         """Returns a value for every setting. Those given may be spelled as in a link. Raises CourseError."""
         resolved = {setting.name: setting.default for setting in self.settings}
         for name, value in given.items():
-            setting = next((each for each in self.settings if each.name == name), None)
+            setting = next((candidate for candidate in self.settings if candidate.name == name), None)
             if setting is None:
                 raise CourseError(f"{self.name} has no setting {quoted(name)}; it has {', '.join(resolved)}")
             offered = {spell(choice): choice for choice in setting.choices}
@@ -62,12 +62,12 @@ class System(NamedTuple):
 
 
 def spell(value: Value) -> str:
-    """Returns a setting's value as a link has it."""
+    """Formats a setting's value as it is written in a link."""
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
 def system_named(name: str) -> System:
-    """Raises CourseError."""
+    """Returns a system of the sandbox by name. Raises CourseError if there is none."""
     if name not in SYSTEMS:
         raise CourseError(f"the sandbox has no system {quoted(name)}; choose from {', '.join(SYSTEMS)}")
     return SYSTEMS[name]

@@ -22,18 +22,20 @@ FAULTS_HIT: Final = Check("faultsHit", "Did each kind of fault hit a message or 
 CHECKS: Final = (PROTOCOL, ANSWERS, AVAILABLE, FAULTS_HIT)
 
 _REFUSALS: Final = frozenset({14, 20, 21, 22, 30})
-"""The errors that a correct node gives when a request comes at the wrong moment."""
+"""The error codes that a correct node returns when a request comes at the wrong time."""
 _ENOUGH_TO_TELL: Final = 50
-"""Of fewer operations, chance alone may leave out half."""
+"""The minimum sample for a remark. In a smaller one, chance alone may leave out half of the operations."""
 _LAST_RECEIVED: Final = 3
 _EFFECTS: Final = {"duplicate": "duplicated", "reorder": "reordered"}
 
 
 def protocol(record: Record) -> Finding:
-    """For a run that came to its end."""
+    """Returns the passed protocol check of a complete run, with a remark if the nodes sent very many
+    messages.
+    """
     nodes = len(record.options.nodes)
     finding = PROTOCOL.passed(f"{counted(nodes, 'node')} kept to it")
-    # Even if each node tells each other one of every operation, and is answered, there are fewer.
+    # Even if each node tells every other about each operation, and is answered, there are fewer messages.
     if record.turns < _ENOUGH_TO_TELL or record.messages_per_operation < max(200, 2 * nodes**2):
         return finding
     remark = (
@@ -44,13 +46,20 @@ def protocol(record: Record) -> Finding:
 
 
 def broken_protocol(record: Record, error: NodeError) -> Finding:
-    """For a run that a node ended. Without messages of its own, it shows the last that the node got."""
+    """Returns the failed protocol check of a run that a node's error ended.
+
+    If the error names no messages, the finding shows the last ones that the node received.
+    """
     messages = error.messages
     if not messages and record.journal.full_at_ns is None:
-        got = [each for each in record.journal.messages if each.dest == error.node and each.fate == ARRIVED]
-        messages = got[-_LAST_RECEIVED:]
-    shown = {message.id for message in messages}
-    requests = {index for index, exchange in record.history.messages.items() if exchange[0].id in shown}
+        received = [
+            message
+            for message in record.journal.messages
+            if message.dest == error.node and message.fate == ARRIVED
+        ]
+        messages = received[-_LAST_RECEIVED:]
+    message_ids = {message.id for message in messages}
+    requests = {index for index, exchange in record.history.messages.items() if exchange[0].id in message_ids}
     operations = [operation for operation in record.operations if operation.index in requests]
     finding = PROTOCOL.failed(str(error), *operations, advice=error.advice)
     return finding._replace(messages=messages, logged=error.logged)
@@ -63,40 +72,42 @@ def answers(record: Record, rpcs: Sequence[Rpc]) -> Finding:
     """
     doubt = ""
     for rpc in rpcs:
-        asked = record.named(rpc.type)
-        if any(operation.outcome == "ok" for operation in asked):
+        attempts = record.named(rpc.type)
+        if any(operation.outcome == "ok" for operation in attempts):
             continue
-        if blamed := [operation for operation in asked if not _is_excused(record, operation)]:
-            sentence = f"no {rpc.type} succeeded: of {len(asked):,}, the first ended in {blamed[0].error}"
+        if blamed := [operation for operation in attempts if not _is_excused(record, operation)]:
+            sentence = f"no {rpc.type} succeeded: of {len(attempts):,}, the first ended in {blamed[0].error}"
             return record.explained(ANSWERS.failed(sentence, blamed[0]))
-        doubt = f"no {rpc.type} succeeded in {counted(len(asked), 'attempt')}: raise --time-limit or --rate"
+        doubt = (
+            f"no {rpc.type} succeeded in {counted(len(attempts), 'attempt')}: raise --time-limit or --rate"
+        )
     for node in record.options.nodes:
-        silent = _unanswered_at_the_end(record, node)
-        if silent and silent[-1].start >= record.final_ns:
+        unanswered = _unanswered_at_the_end(record, node)
+        if unanswered and unanswered[-1].start >= record.final_ns:
             sentence = (
-                f"{node} answered nothing from {seconds(silent[0].start)} on, even with no fault active"
+                f"{node} answered nothing from {seconds(unanswered[0].start)} on, even with no fault active"
             )
-            return record.explained(ANSWERS.failed(sentence, silent[0]))
+            return record.explained(ANSWERS.failed(sentence, unanswered[0]))
     if doubt:
         return ANSWERS.unknown(doubt)
     return _answered(record, rpcs)
 
 
 def _is_excused(record: Record, operation: Operation) -> bool:
-    """Whether a correct node could have refused it, or a fault had stopped its node."""
+    """Returns whether a correct node could have refused the operation, or a fault had stopped its node."""
     return record.history.codes.get(operation.index) in _REFUSALS or record.stopped(operation)
 
 
 def _unanswered_at_the_end(record: Record, node: str) -> list[Operation]:
     """Returns the requests to a node after the last one that it answered."""
-    asked = [operation for operation in record.operations if operation.member == node]
-    silent: list[Operation] = []
-    while asked and not record.was_answered(asked[-1]):
-        silent.insert(0, asked.pop())
-    # What a fault kept the node from answering is not part of its silence.
-    while silent[1:] and record.stopped(silent[0]):
-        silent.pop(0)
-    return silent
+    requests = [operation for operation in record.operations if operation.member == node]
+    unanswered: list[Operation] = []
+    while requests and not record.was_answered(requests[-1]):
+        unanswered.insert(0, requests.pop())
+    # Requests that a fault kept the node from answering do not count as its silence.
+    while unanswered[1:] and record.stopped(unanswered[0]):
+        unanswered.pop(0)
+    return unanswered
 
 
 def _answered(record: Record, rpcs: Sequence[Rpc]) -> Finding:
@@ -113,40 +124,42 @@ def _answered(record: Record, rpcs: Sequence[Rpc]) -> Finding:
 
 
 def _tally(kind: str, asked: Sequence[Operation]) -> str:
-    others = [operation for operation in asked if operation.outcome != "ok"]
-    text = f"{kind} {len(asked) - len(others):,} ok"
-    return f"{text} and {len(others):,} not, first with {others[0].error}" if others else text
+    unsuccessful = [operation for operation in asked if operation.outcome != "ok"]
+    text = f"{kind} {len(asked) - len(unsuccessful):,} ok"
+    return (
+        f"{text} and {len(unsuccessful):,} not, first with {unsuccessful[0].error}" if unsuccessful else text
+    )
 
 
 def available(record: Record) -> Iterator[Finding]:
-    wanted, operations = record.options.availability, record.operations
-    if wanted is None or not operations:
+    """Yields whether enough operations succeeded, if `--availability` was given and there were any."""
+    required_share, operations = record.options.availability, record.operations
+    if required_share is None or not operations:
         return
     failed = [operation for operation in operations if operation.outcome != "ok"]
     succeeded = len(operations) - len(failed)
     text = f"{succeeded:,} of {counted(len(operations), 'operation')} succeeded"
-    if succeeded / len(operations) >= wanted:
+    if succeeded / len(operations) >= required_share:
         yield AVAILABLE.passed(text)
         return
     first = failed[0]
     text += (
-        f", where {'all' if wanted == 1 else f'{wanted * 100:g} %'} must; the first that did not went to "
-        f"{first.member} at {seconds(first.start)} and ended in {first.error}"
+        f", where {'all' if required_share == 1 else f'{required_share * 100:g} %'} must; "
+        f"the first that did not went to {first.member} at {seconds(first.start)} and ended in {first.error}"
     )
     yield record.explained(AVAILABLE.failed(text, first))
 
 
 def faults_hit(record: Record, kinds: Sequence[str]) -> Iterator[Finding]:
-    """`kinds` are those that the run was to have."""
+    """Yields for each of the requested fault `kinds` whether it hit a message or a node."""
     hits: Counter[str] = Counter()
     for injection in record.injections:
         hits[injection.kind] += 1 if injection.node else injection.hits
     for kind in kinds:
         effect = _EFFECTS.get(kind, "dropped")
         if kind in ON_NODES and hits[kind]:
-            yield FAULTS_HIT.passed(
-                f"{kind}: {listed([each.node for each in record.injections if each.kind == kind])}"
-            )
+            targets = [injection.node for injection in record.injections if injection.kind == kind]
+            yield FAULTS_HIT.passed(f"{kind}: {listed(targets)}")
         elif kind in ON_NODES:
             yield FAULTS_HIT.unknown(f"{kind} found no node that was running: use more nodes")
         elif hits[kind]:

@@ -26,14 +26,14 @@ MOST_MOMENTS: Final = 4
 LINES_PER_MOMENT: Final = 8
 LINES_AT_THE_END: Final = 32
 LINES_OF_A_TRACEBACK: Final = 40
-"""Of a longer one, the middle is left out."""
+"""The middle of a longer traceback is left out."""
 _LINES_BEFORE_AN_ERROR: Final = 4
 _AROUND_NS: Final = 500 * MS
 _BURST_NS: Final = 1500 * MS
 _MOST_IN_FOCUS: Final = 24
 _PLUMBING: Final = ("type", "msg_id", "in_reply_to")
 _OVERVIEW: Final = 300
-"""The messages in the diagram of a run that did not fail."""
+"""The number of messages in the diagram of a run that did not fail."""
 _STOPS: Final[Mapping[str, tuple[EventKind, EventKind]]] = {
     "kill": ("crashed", "started"),
     "pause": ("paused", "resumed"),
@@ -41,15 +41,17 @@ _STOPS: Final[Mapping[str, tuple[EventKind, EventKind]]] = {
 
 
 class Excerpt(NamedTuple):
-    """A node's log around one moment."""
+    """A node's log lines around one point in time."""
 
     node: str
     lines: Sequence[LogLine]
 
 
 class Scene(NamedTuple):
+    """The messages and log lines that a report shows to explain a finding."""
+
     messages: Sequence[Message] = ()
-    """In the order of sending."""
+    """The messages in the order of sending."""
     logs: Sequence[Excerpt] = ()
     stale: Message | None = None
     """A stale answer of a service that a node got while it handled one of the failure's operations."""
@@ -58,9 +60,13 @@ class Scene(NamedTuple):
 
 
 def scene_of(record: Record, finding: Finding) -> Scene:
-    """The operations' own requests and replies, and what their nodes exchanged meanwhile."""
+    """Picks the requests and replies of a finding's operations, their nodes' messages meanwhile, and log
+    lines.
+    """
     operations = finding.operations[-MOST_OPERATIONS:]
-    own = [message for each in operations for message in record.history.messages.get(each.index, ())]
+    own: list[Message] = []
+    for operation in operations:
+        own += record.history.messages.get(operation.index, ())
     meanwhile = list(_meanwhile(record, finding))
     between = meanwhile if finding.messages is None else finding.messages
     room = MOST_MESSAGES - len(own)
@@ -68,36 +74,41 @@ def scene_of(record: Record, finding: Finding) -> Scene:
         between = [*between[: room // 2], *between[-(room // 2) :]]
     # An old state explains a wrong value, but not a crash or a missing answer.
     stale = None if finding.check in (PROTOCOL, ANSWERS, AVAILABLE) else _stale_answer(meanwhile)
-    messages = {each.id: each for each in (*own, *between, *filter(None, [stale]))}
+    messages = {message.id: message for message in (*own, *between, *filter(None, [stale]))}
     other_error = None
     if record.error:
         excerpts = [_end_of_log(record, record.error.node, finding.logged)]
     else:
         other_error = None if finding.logged else _first_error(record, finding)
-        dropped = [(each.origin, each.sent_ns) for each in between if each.dropped]
-        moments = [*finding.blamed, *dropped[:1]]
-        moments += [(str(each.member), each.start) for each in operations]
-        excerpts = list(_excerpts(record, moments[:MOST_MOMENTS], finding.logged or other_error))
+        dropped = [(message.origin, message.sent_ns) for message in between if message.dropped]
+        log_points = [*finding.blamed, *dropped[:1]]
+        log_points += [(str(operation.member), operation.start) for operation in operations]
+        excerpts = list(_excerpts(record, log_points[:MOST_MOMENTS], finding.logged or other_error))
     return Scene(
         [messages[key] for key in sorted(messages)],
-        [each for each in excerpts if each.lines],
+        [log_excerpt for log_excerpt in excerpts if log_excerpt.lines],
         stale,
         other_error,
     )
 
 
 def overview(record: Record) -> Scene:
-    """For a run with nothing to explain: how its load began."""
+    """Returns the scene of a run with nothing to explain, which shows how its load began."""
     first = record.history.messages.get(1)
     return Scene(record.journal.messages[first[0].id :][:_OVERVIEW] if first else ())
 
 
 def _meanwhile(record: Record, finding: Finding) -> Iterator[Message]:
-    spans = [
-        (each.member, exchange[0].id, exchange[-1].id if len(exchange) > 1 else exchange[0].id + 10_000)
-        for each in finding.operations[-MOST_OPERATIONS:]
-        if (exchange := record.history.messages.get(each.index))
-    ]
+    """Yields what each operation's node exchanged with other nodes and services while it handled the
+    operation.
+    """
+    spans: list[tuple[str | None, int, int]] = []
+    for operation in finding.operations[-MOST_OPERATIONS:]:
+        if exchange := record.history.messages.get(operation.index):
+            request_id = exchange[0].id
+            # An operation without a reply has no end, so a fixed number of messages is searched.
+            end_id = exchange[-1].id if len(exchange) > 1 else request_id + 10_000
+            spans.append((operation.member, request_id, end_id))
     for node, first, last in spans:
         for message in record.journal.messages[first:last]:
             ends = (message.origin, message.dest)
@@ -106,7 +117,7 @@ def _meanwhile(record: Record, finding: Finding) -> Iterator[Message]:
 
 
 def _stale_answer(meanwhile: Sequence[Message]) -> Message | None:
-    """The last stale answer of seq-kv, unless its node asked for that key again and got a fresh one."""
+    """Returns seq-kv's last stale reply, unless its node asked for that key again and got a fresh one."""
     keys: dict[tuple[str, str], str] = {}
     last: dict[tuple[str, str | None], Message] = {}
     for message in meanwhile:
@@ -114,24 +125,24 @@ def _stale_answer(meanwhile: Sequence[Message]) -> Message | None:
             request = read_body(message.origin, message.body)
             keys[message.src, str(request.get("msg_id"))] = str(request.get("key"))
         elif message.origin == "seq-kv":
-            answers = str(msgspec.json.decode(message.body).get("in_reply_to"))
-            last[message.dest, keys.get((message.dest, answers))] = message
-    return max((each for each in last.values() if each.note), key=lambda each: each.id, default=None)
+            request_id = str(msgspec.json.decode(message.body).get("in_reply_to"))
+            last[message.dest, keys.get((message.dest, request_id))] = message
+    return max((reply for reply in last.values() if reply.note), key=lambda reply: reply.id, default=None)
 
 
 def _first_error(record: Record, finding: Finding) -> LoggedError | None:
-    """Looks in the logs of the blamed nodes first, and then in those of the failure's operations."""
-    asked = [str(each.member) for each in finding.operations]
-    for node in dict.fromkeys([*(node for node, _ in finding.blamed), *asked, *record.logs]):
+    """Returns the first traceback in the logs of the blamed nodes, the operations' nodes, or any node."""
+    operation_nodes = [str(operation.member) for operation in finding.operations]
+    for node in dict.fromkeys([*(node for node, _ in finding.blamed), *operation_nodes, *record.logs]):
         errors = logged_errors(node, record.logs[node], 0, record.end_ns) if node in record.logs else ()
         # Programs log a line like `Error: timeout` in the ordinary course of a fault.
-        if error := next((each for each in errors if len(each.lines) > 1), None):
+        if error := next((candidate for candidate in errors if len(candidate.lines) > 1), None):
             return error
     return None
 
 
 def _end_of_log(record: Record, node: str, error: LoggedError | None) -> Excerpt:
-    """The last lines, or else the error if they do not have all of it."""
+    """Returns the last lines of a node's log, or else the error if they do not contain all of it."""
     lines = record.logs[node].lines(0, record.end_ns, LINES_AT_THE_END) if node in record.logs else []
     if error and error.lines[0] not in lines:
         return _traceback(record, error)
@@ -139,7 +150,10 @@ def _end_of_log(record: Record, node: str, error: LoggedError | None) -> Excerpt
 
 
 def _traceback(record: Record, error: LoggedError) -> Excerpt:
-    """The error with the lines that led to it. Both its ends are kept, since either may name it."""
+    """Returns an error with the lines that led to it.
+
+    Both its ends are kept, since either may name the error.
+    """
     near = record.logs[error.node].lines(error.at_ns - _AROUND_NS, error.at_ns)
     before = list(takewhile(lambda line: line != error.lines[0], near))[-_LINES_BEFORE_AN_ERROR:]
     lines, half = list(error.lines), LINES_OF_A_TRACEBACK // 2
@@ -151,37 +165,44 @@ def _traceback(record: Record, error: LoggedError) -> Excerpt:
 def _excerpts(
     record: Record, moments: Sequence[tuple[str, int]], error: LoggedError | None
 ) -> Iterator[Excerpt]:
-    """The error, and the lines nearest to each moment. A traceback is shown whole, and only once."""
-    seen: set[tuple[str, LogLine]] = set()
+    """Yields the error, and the lines nearest to each (node, time).
+
+    A traceback is shown whole, and only once.
+    """
+    seen_lines: set[tuple[str, LogLine]] = set()
     errors_seen: set[str] = set()
 
-    def whole(error: LoggedError) -> Excerpt:
-        found = _traceback(record, error)
+    def take_traceback(error: LoggedError) -> Excerpt:
+        traceback = _traceback(record, error)
         errors_seen.add(error.text)
-        seen.update((error.node, line) for line in found.lines)
-        return found
+        seen_lines.update((error.node, line) for line in traceback.lines)
+        return traceback
 
     if error:
-        yield whole(error)
+        yield take_traceback(error)
     for node, at_ns in moments:
         if node not in record.logs:
             continue
         log, from_ns, to_ns = record.logs[node], at_ns - _AROUND_NS, at_ns + _AROUND_NS
         lines = log.lines(from_ns, to_ns)
         nearest = set(sorted(lines, key=lambda line: abs(line.at_ns - at_ns))[:LINES_PER_MOMENT])
-        for each in logged_errors(node, log, from_ns - _AROUND_NS, to_ns + _AROUND_NS):
-            if not nearest.isdisjoint(each.lines):
-                nearest.difference_update(each.lines)
-                if each.text not in errors_seen:
-                    yield whole(each)
-        new = [line for line in lines if line in nearest and (node, line) not in seen][:LINES_PER_MOMENT]
-        seen.update((node, line) for line in new)
+        for nearby_error in logged_errors(node, log, from_ns - _AROUND_NS, to_ns + _AROUND_NS):
+            if not nearest.isdisjoint(nearby_error.lines):
+                nearest.difference_update(nearby_error.lines)
+                if nearby_error.text not in errors_seen:
+                    yield take_traceback(nearby_error)
+        new = [line for line in lines if line in nearest and (node, line) not in seen_lines][
+            :LINES_PER_MOMENT
+        ]
+        seen_lines.update((node, line) for line in new)
         yield Excerpt(node, new)
 
 
 def drawn(record: Record, scene: Scene, headline: diagram.Headline) -> str:
-    """The scene as a page. Its vector clocks know only the messages that are drawn."""
-    lanes = sorted({end for message in scene.messages for end in (message.origin, message.dest)})
+    """Renders a scene as a page with a diagram. Its vector clocks cover only the messages that are drawn."""
+    origins = {message.origin for message in scene.messages}
+    destinations = {message.dest for message in scene.messages}
+    lanes = sorted(origins | destinations)
     events = [TraceEvent(at_ns=0, kind="started", member=lane, other=lane) for lane in lanes]
     events += _frames(scene.messages)
     last_ns = max((event.at_ns for event in events), default=0)
@@ -200,7 +221,7 @@ def drawn(record: Record, scene: Scene, headline: diagram.Headline) -> str:
 
 
 def _label(body: bytes) -> str:
-    """`broadcast message=17`: the ids are left out, since the arrows show what answers what."""
+    """Formats a body like `broadcast message=17`. The ids are left out, since the arrows show them."""
     try:
         fields = msgspec.json.decode(body)
         rest = [f"{name}={shown(value, 60)}" for name, value in fields.items() if name not in _PLUMBING]
@@ -210,22 +231,31 @@ def _label(body: bytes) -> str:
 
 
 def _focus(scene: Scene) -> tuple[int, int] | None:
-    """The burst of messages around the first that was dropped or stale, or else around the very first."""
+    """Returns the (start, end) in ns of the burst of messages that the diagram should zoom in on.
+
+    That is the burst around the first dropped message, or else the stale reply, or else the very first
+    message.
+    """
     if not scene.messages:
         return None
-    anchor = next((each for each in scene.messages if each.dropped), scene.stale or scene.messages[0])
-    near = [each for each in scene.messages if abs(each.sent_ns - anchor.sent_ns) < _BURST_NS]
-    near = sorted(near, key=lambda each: abs(each.sent_ns - anchor.sent_ns))[:_MOST_IN_FOCUS]
-    first = min(each.sent_ns for each in near)
-    last = max(max(each.sent_ns, each.ended_ns) for each in near)
+    anchor = next(
+        (message for message in scene.messages if message.dropped), scene.stale or scene.messages[0]
+    )
+    near = [message for message in scene.messages if abs(message.sent_ns - anchor.sent_ns) < _BURST_NS]
+    near = sorted(near, key=lambda message: abs(message.sent_ns - anchor.sent_ns))[:_MOST_IN_FOCUS]
+    first = min(message.sent_ns for message in near)
+    last = max(max(message.sent_ns, message.ended_ns) for message in near)
     span = max(last - first, MS)
     return first - span // 10, last + span // 3  # Labels are to the right of their arrows.
 
 
 def _frames(messages: Sequence[Message]) -> Iterator[TraceEvent]:
-    steps = [(each.sent_ns, each.id, False, each) for each in messages]
+    """Yields a trace event for each message's sending and for its arrival or loss, in order of time."""
+    steps = [(message.sent_ns, message.id, False, message) for message in messages]
     steps += [
-        (each.ended_ns, each.id, True, each) for each in messages if each.fate == ARRIVED or each.dropped
+        (message.ended_ns, message.id, True, message)
+        for message in messages
+        if message.fate == ARRIVED or message.dropped
     ]
     clocks: dict[str, LogicalClocks] = {}
     carried: dict[int, Carried] = {}

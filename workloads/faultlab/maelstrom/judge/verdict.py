@@ -24,8 +24,11 @@ class Judgement(NamedTuple):
 
 @collector_paused()
 def judge(record: Record) -> Judgement:
+    """Runs all checks on a record, and sums their findings up in a verdict."""
     findings = _findings(record)
-    figures = [figure for finding in findings for figure in finding.figures]
+    figures: list[Figure] = []
+    for finding in findings:
+        figures += finding.figures
     if (measured := round(record.messages_per_operation, 1)) and not record.error:
         figures.insert(0, Figure("messagesPerOperation", "Server messages per operation", measured))
     if failed := next((finding for finding in findings if finding.result == "fail"), None):
@@ -36,7 +39,7 @@ def judge(record: Record) -> Judgement:
 
 def _findings(record: Record) -> list[Finding]:
     if record.error:
-        # The history is cut short, so the other checks would find losses that are none.
+        # The history is cut short, so the other checks would report losses that did not happen.
         return [general.broken_protocol(record, record.error)]
     workload = WORKLOADS[record.options.workload]
     answers = general.answers(record, workload.rpcs)

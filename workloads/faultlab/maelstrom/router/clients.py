@@ -19,14 +19,14 @@ both."""
 
 
 class Request(NamedTuple):
-    """What a client sends, and what the history says of it."""
+    """A request that a client sends, with the value and key that the history records for it."""
 
     rpc: Rpc
     fields: Mapping[str, Any] = {}
     value: Any = None
     key: str | None = None
     fit: Callable[[Reply], Reply] | None = None
-    """Makes of a reply what the history should say. Raises Misfit."""
+    """Converts a reply to what the history should record. Raises `ReplyMismatch`."""
 
 
 class Misfit(Exception):
@@ -38,22 +38,25 @@ class Wait(NamedTuple):
 
 
 Turn = Generator[Request | Wait, Reply, None]
-"""What a client does in one go: it yields requests, and gets their replies."""
+"""A generator for one operation of a client. It yields requests and waits, and is sent the replies."""
 
 
 class History:
-    """The events of all clients, with what the history's format has no field for."""
+    """The events of all clients, with the messages and error codes that the history's format lacks."""
 
     def __init__(self) -> None:
         self.events: list[Event] = []
         self.messages: dict[int, list[Message]] = {}
-        """By an operation's index: its request, and its reply if there was one."""
+        """Maps an operation's index to its request, followed by its reply if there was one."""
         self.codes: dict[int, int] = {}
-        """By an operation's index: the code of the error that answered it."""
+        """Maps an operation's index to the code of the error that answered it."""
         self.reply_bytes = 0
 
     def add(self, event: Event) -> int:
-        """Returns the event's index. No two get the same time, so that times alone give their order."""
+        """Appends an event and returns its index.
+
+        Times are made unique, so that they alone give the order.
+        """
         if self.events:
             event.time = max(event.time, self.events[-1].time + 1)
         self.events.append(event)
@@ -61,17 +64,17 @@ class History:
 
 
 class Client:
-    """Runs one turn at a time."""
+    """A client of one node, which runs one script at a time."""
 
     def __init__(
         self, number: int, node: str, network: Network, loop: Loop, timeout_ns: int, history: History | None
     ) -> None:
-        """Without a `history` it is one that sets its node up, and reaches it before all others do."""
+        """A client without a `history` sets its node up, and reaches the node before all others."""
         self.number, self.name, self.node = number, f"c{number}", node
         self.timeout_ns = timeout_ns
         self.on_free: Callable[[Client], None] | None = None
         self.request: Message | None = None
-        """The last that it sent."""
+        """The last request that the client sent."""
         self.unanswered = False
         """Whether its last request got no reply."""
         self._network, self._loop, self._history = network, loop, history
@@ -81,9 +84,9 @@ class Client:
         self._msg_id = 0
         self._index = 0
         self._unnumbered: Message | None = None
-        """A reply to the open request, but for its in_reply_to."""
+        """A message that would answer the open request if it had the right in_reply_to."""
         self._gets_extras = False
-        """Whether its node has sent such a message beside a proper reply."""
+        """Whether the node has sent such a message in addition to a proper reply."""
         network.clients[self.name] = self._receive
 
     @property
@@ -95,11 +98,12 @@ class Client:
         return self._loop.now
 
     def start(self, turn: Turn) -> None:
-        """Begins a turn, in place of any other."""
+        """Starts a script, and abandons the current one if there is any."""
         self._turn, self._open = turn, None
         self._proceed(turn, None)
 
     def _proceed(self, turn: Turn, reply: Reply | None) -> None:
+        """Resumes the script with a reply, and carries out the request or wait that it yields next."""
         if turn is not self._turn:
             return
         try:
@@ -133,6 +137,7 @@ class Client:
         self._loop.after(self.timeout_ns, self._give_up, self._msg_id, None)
 
     def _give_up(self, msg_id: int, reply: Reply | None) -> None:
+        """Completes a request that is still open, with `reply` or else as timed out."""
         self._insist_on_number(msg_id)
         if self._open and msg_id == self._msg_id:
             error = f"no answer in {seconds(self.timeout_ns)}"
@@ -141,12 +146,12 @@ class Client:
 
     def _receive(self, message: Message) -> None:
         body = read_body(message.origin, message.body)
-        answers = body.get("in_reply_to")
-        if type(answers) is not int or not 1 <= answers <= self._msg_id:
+        in_reply_to = body.get("in_reply_to")
+        if type(in_reply_to) is not int or not 1 <= in_reply_to <= self._msg_id:
             self._receive_stray(message, body.get("type"))
             return
         request = self._open
-        if request is None or answers != self._msg_id:
+        if request is None or in_reply_to != self._msg_id:
             return
         if self._history:
             self._history.messages[self._index].append(message)
@@ -168,7 +173,7 @@ class Client:
             self._loop.after(GRACE_NS, self._insist_on_number, self._msg_id)
 
     def _insist_on_number(self, msg_id: int) -> None:
-        """Raises NodeError if that request is still open, and has only a reply without its number."""
+        """Raises NodeError if the request `msg_id` is still open, and has only a reply without its id."""
         if self._open and msg_id == self._msg_id and (reply := self._unnumbered):
             raise NodeError(
                 reply.origin,
@@ -182,12 +187,16 @@ class Client:
         return [self.request, reply]
 
     def _fitted(self, request: Request, message: Message, body: dict[str, Any]) -> Reply:
+        """Validates a reply and converts it for the history.
+
+        Raises NodeError if it does not match the request.
+        """
         reply = read_reply(message.origin, request.rpc, body)
         try:
             return request.fit(reply) if request.fit else reply
-        except Misfit as misfit:
-            asked = f"{request.rpc.type} {shown(request.value)}"
-            sentence = f"{message.origin} answered {asked} with {shown(reply.value)}, but {misfit}"
+        except Misfit as mismatch:
+            request_text = f"{request.rpc.type} {shown(request.value)}"
+            sentence = f"{message.origin} answered {request_text} with {shown(reply.value)}, but {mismatch}"
             raise NodeError(message.origin, sentence) from None
 
     def _complete(self, request: Request, reply: Reply) -> None:

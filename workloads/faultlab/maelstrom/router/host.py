@@ -1,4 +1,4 @@
-"""What the router needs from whoever runs the nodes."""
+"""The interface through which the router runs the nodes."""
 
 from collections.abc import Callable, Mapping
 from typing import Protocol
@@ -8,7 +8,7 @@ from faultlab.sim.loop import Loop
 
 
 class Host(Protocol):
-    """Runs nodes by name. `Processes` is the real one."""
+    """Runs nodes by name. `ProcessHost` implements it with real processes."""
 
     loop: Loop
     on_line: Callable[[str, bytes], None]
@@ -16,7 +16,7 @@ class Host(Protocol):
 
     @property
     def logs(self) -> Mapping[str, Log]:
-        """By node: what it wrote to stderr."""
+        """What each node wrote to stderr."""
 
     def start(self, node: str) -> None:
         """Starts a node, or starts it again after `kill`."""
@@ -31,7 +31,7 @@ class Host(Protocol):
     def resume(self, node: str) -> None: ...
 
     def unfinished_line(self, node: str) -> bytes:
-        """What the node has printed since its last newline."""
+        """Returns what the node has printed since its last newline."""
 
     def advance(self, until_ns: int) -> None:
-        """Runs the nodes and the loop until then. Raises NodeError."""
+        """Runs the nodes and the loop until the time `until_ns`. Raises NodeError."""

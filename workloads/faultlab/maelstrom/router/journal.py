@@ -28,7 +28,7 @@ class Message(msgspec.Struct, gc=False):
     """ARRIVED, UNDER_WAY, or the kind of fault that dropped it."""
     ended_ns: int = 0
     note: str = ""
-    """What a service says about its answer: from which state a stale one came."""
+    """A remark on the message, such as from which state a service's stale reply came."""
 
     @property
     def dropped(self) -> bool:
@@ -36,12 +36,12 @@ class Message(msgspec.Struct, gc=False):
 
 
 class Journal:
-    """The first messages of a run. A message's id is its place."""
+    """The first messages of a run, up to a limit. A message's id is its index."""
 
     def __init__(self) -> None:
         self.messages: list[Message] = []
         self.full_at_ns: int | None = None
-        """Nothing sent later was kept."""
+        """When the journal became full, or None. No message sent later was kept."""
         self._room = MAX_BODY_BYTES
 
     def add(self, message: Message) -> None:
@@ -58,7 +58,7 @@ class LogLine(NamedTuple):
 
 
 class Log:
-    """The latest part of what one node wrote to stderr."""
+    """The latest output that one node wrote to stderr, up to a limit in bytes."""
 
     def __init__(self, limit: int) -> None:
         self.truncated = False
@@ -76,24 +76,27 @@ class Log:
         return (data for _, data in self._chunks)
 
     def lines(self, from_ns: int, to_ns: int, most: int = 10_000) -> list[LogLine]:
-        """The last lines of this time, oldest first. One written in pieces is whole; a long one is cut."""
+        """Returns the last `limit` non-empty lines written between two times, oldest first.
+
+        A line that was written in pieces is joined, and a very long one is cut.
+        """
         found: deque[LogLine] = deque(maxlen=most)
-        begun = b""
+        partial_line = b""
         latest_ns: int | None = None
         for at_ns, data in self._chunks:
             if at_ns < from_ns:
-                begun = (begun[:4096] + data).rpartition(b"\n")[2]
+                partial_line = (partial_line[:4096] + data).rpartition(b"\n")[2]
             elif at_ns <= to_ns:
-                *complete, begun = (begun[:4096] + data).split(b"\n")
+                *complete, partial_line = (partial_line[:4096] + data).split(b"\n")
                 found.extend(LogLine(at_ns, line) for line in complete[-most:] if line.strip())
                 latest_ns = at_ns
-            elif begun:
+            elif partial_line:
                 rest, newline, _ = data.partition(b"\n")
-                begun = begun[:4096] + rest
+                partial_line = partial_line[:4096] + rest
                 if newline:
                     break
             else:
                 break
-        if latest_ns is not None and begun.strip():
-            found.append(LogLine(latest_ns, begun))
+        if latest_ns is not None and partial_line.strip():
+            found.append(LogLine(latest_ns, partial_line))
         return list(found)

@@ -15,7 +15,7 @@ from faultlab.maelstrom.words import SECOND, listed
 from faultlab.sim.topologies import Cut, named_cut
 
 ON_NODES: Final = ("pause", "kill")
-"""The other kinds act on links."""
+"""The kinds of fault that act on nodes. The other kinds act on links."""
 _SHAPES: Final = ("isolate", "minority", "ring", "bridge")
 _ON_ALL_LINKS: Final = {
     "loss": "messages between nodes are lost",
@@ -35,16 +35,18 @@ class Fault(NamedTuple):
 
 
 def plan(options: Options) -> list[Fault]:
-    """The faults of a run, in order. A single node has no links to break."""
+    """Returns the faults of a run in order of time. A single node gets no faults of links."""
     length_ns = int(min(options.nemesis_interval, options.time_limit / 2) * SECOND)
     ends = range(int(options.time_limit * SECOND), length_ns - 1, -2 * length_ns)
     kinds = [kind for kind in dict.fromkeys(options.nemesis) if kind in ON_NODES or len(options.nodes) > 1]
-    faults = [Fault(kind, end - length_ns, end, nth) for nth, end in enumerate(ends) for kind in kinds]
+    faults: list[Fault] = []
+    for nth_last, end_ns in enumerate(ends):
+        faults += [Fault(kind, end_ns - length_ns, end_ns, nth_last) for kind in kinds]
     return sorted(faults, key=lambda fault: fault.start_ns)
 
 
 class Nemesis:
-    """Carries out a plan."""
+    """Injects and heals the planned faults."""
 
     def __init__(self, host: Host, network: Network, seed: int, restart: Callable[[str], None]) -> None:
         self.injections: list[Injection] = []
@@ -67,11 +69,11 @@ class Nemesis:
             # The node that talks most is the leader or the hub, if there is one.
             order.insert(0, order.pop(order.index(max(order, key=sent.__getitem__))))
         # Two faults on one node would hide each other: a dead node does not notice that it is cut off.
-        aimed_at = {each.singles_out for each in self._network.faults}
+        aimed_at = {active.singles_out for active in self._network.faults}
         order.sort(key=aimed_at.__contains__)
         injection = Injection(fault.kind, loop.now, end_ns)
         if fault.kind in ON_NODES:
-            taken = {each.node for each in self._network.faults}
+            taken = {active.node for active in self._network.faults}
             injection.node = injection.singles_out = next((node for node in order if node not in taken), None)
             if injection.node is None:
                 return
@@ -107,7 +109,7 @@ class Nemesis:
 
 
 def _cut(fault: Fault, order: list[str], rng: Random) -> tuple[Cut, str]:
-    """The cut, which singles out the first node, and its description."""
+    """Returns a cut that is aimed at the first node of `order`, and its description."""
     first = order[0]
     if fault.kind == "one-way":
         if fault.nth_last % 2:

@@ -19,10 +19,10 @@ from faultlab.sim.loop import MS
 from faultlab.sim.topologies import Cut
 
 SHARE: Final = 0.25
-"""Of the messages, lost or duplicated."""
+"""The share of messages that a fault loses or duplicates."""
 REORDER_NS: Final = 500 * MS
 MAX_WAITING_BYTES: Final = 128 << 20
-"""Of messages that are under way, or held for a node that is paused or starting."""
+"""The limit on messages that are under way, or held for a node that is paused or starting."""
 FREE_MESSAGES: Final = 1_000_000
 MESSAGES_PER_REQUEST: Final = 10_000
 """The nodes may send FREE_MESSAGES, and this many more for each request of a client."""
@@ -38,42 +38,42 @@ class Injection:
     start_ns: int
     end_ns: int
     does: str = ""
-    """`n1 is cut off from the others`."""
+    """A clause such as `n1 is cut off from the others`."""
     node: str | None = None
     """The target of a pause or a kill."""
     singles_out: str | None = None
-    """That node, or the one at which a cut is aimed."""
+    """The node that is paused or killed, or at which a cut is aimed."""
     cut: Cut = field(default_factory=dict)
     hits: int = 0
-    """The messages that it dropped, duplicated or reordered."""
+    """The number of messages that the fault dropped, duplicated or reordered."""
 
 
 class Traffic(NamedTuple):
-    """The totals of a run's messages, also of those that the journal had no room for."""
+    """The totals of a run's messages, including those that the journal had no room for."""
 
     clients_sent: int = 0
-    """To and from clients."""
+    """Messages to and from clients."""
     clients_received: int = 0
     servers_sent: int = 0
-    """Between nodes and services."""
+    """Messages among nodes and services."""
     servers_received: int = 0
-    """Without the dropped ones, and with duplicates."""
+    """Excludes dropped messages, and includes duplicates."""
 
 
 class Network:
-    """The router. It looks into no body."""
+    """Routes messages, with latency and faults. It never parses a body."""
 
     def __init__(self, host: Host, options: Options, rng: Random) -> None:
         self.journal = Journal()
         self.clients: dict[str, Callable[[Message], None]] = {}
         self.services: dict[str, Callable[[Message], None]] = {}
         self.faults: list[Injection] = []
-        """Those that are active."""
+        """The active faults."""
         self.sent = 0
         self.server_messages = 0
-        """Those without a client at either end."""
+        """The number of messages without a client at either end."""
         self.sent_to_peers = dict.fromkeys(options.nodes, 0)
-        """By node: its messages to other nodes."""
+        """The number of messages that each node sent to other nodes."""
         self.on_sent: Callable[[Message], None] | None = None
         self.on_arrived: Callable[[Message], None] | None = None
         self._client_messages = self._arrived = self._arrived_of_clients = 0
@@ -81,11 +81,14 @@ class Network:
         self._latency_ns, self._distribution = int(options.latency * MS), options.latency_dist
         self._held: dict[str, list[Message]] = {}
         self._due: dict[int, list[Message]] = {}
-        """By their time of arrival. At a constant latency, all of one turn of the loop share a timer."""
+        """The messages under way, by time of arrival.
+
+        At a constant latency, all that are sent in one iteration of the loop share a timer.
+        """
         self._waiting_bytes = 0
         self._allowed = FREE_MESSAGES
         self._latest: dict[tuple[str, str], int] = {}
-        """By link: the highest id that has arrived, while messages are reordered."""
+        """The highest id that has arrived on each link while messages are reordered."""
         host.on_line = self._printed
 
     @property
@@ -94,6 +97,7 @@ class Network:
         return Traffic(self._client_messages, of_clients, self.server_messages, self._arrived - of_clients)
 
     def _printed(self, node: str, line: bytes) -> None:
+        """Validates a line that a node printed, and sends it as a message. Raises NodeError."""
         try:
             envelope = decode_envelope(line)
         except (ValueError, RecursionError):
@@ -149,7 +153,7 @@ class Network:
             self._deliver(message)
 
     def hold(self, node: str) -> None:
-        """Keeps back what nodes and clients send to this one. Services still reach it."""
+        """Holds back what nodes and clients send to this node until `release`. Services still reach it."""
         self._held.setdefault(node, [])
 
     def release(self, node: str) -> None:
@@ -206,6 +210,7 @@ class Network:
             self._loop.at(due_ns, self._arrive, due_ns)
 
     def _wait(self, message: Message) -> None:
+        """Adds a message to the waiting bytes. Raises NodeError if they exceed the limit."""
         self._waiting_bytes += len(message.body) + _OVERHEAD
         if self._waiting_bytes > MAX_WAITING_BYTES:
             raise self._flood(f"more than {MAX_WAITING_BYTES >> 20} MiB of messages were under way at once")
@@ -216,6 +221,7 @@ class Network:
             self._deliver(message)
 
     def _deliver(self, message: Message) -> None:
+        """Handles a message that has crossed the network: drops it, holds it, or hands it over."""
         if self.faults and (fault := self._dropped_by(message)):
             fault.hits += 1
             message.fate, message.ended_ns = fault.kind, self._loop.now
@@ -229,11 +235,14 @@ class Network:
             self._held[message.dest].append(message)
 
     def _dropped_by(self, message: Message) -> Injection | None:
+        """Returns the fault that drops this message, if any. Also counts the message if it was reordered."""
         # A kill comes first: a cut proves nothing by dropping what a dead node would not have got.
         for fault in self.faults:
             if fault.kind == "kill" and fault.node == message.dest:
                 return fault
-        for fault in self.faults if self._between_nodes(message) else ():
+        if not self._between_nodes(message):
+            return None
+        for fault in self.faults:
             if message.origin in fault.cut.get(message.dest, ()):
                 return fault
             if fault.kind == "loss" and self._rng.random() < SHARE:

@@ -15,7 +15,7 @@ from faultlab.maelstrom.words import excerpt, seconds
 from faultlab.sim.loop import MS, Loop
 
 STATES_KEPT: Final = 32
-"""How far back `seq-kv` may answer from."""
+"""The number of recent states that `seq-kv` may answer from."""
 GOSSIP_NS: Final = 100 * MS
 """How long a write to one replica of `lww-kv` takes to reach the other."""
 MAX_STORE_BYTES: Final = 256 << 20
@@ -32,7 +32,7 @@ def _error(code: int, text: str) -> Body:
 
 
 def _apply(request: Body, value: bytes | None) -> tuple[Body, bytes | None]:
-    """A request's reply, and the key's value afterwards. None is a missing key."""
+    """Applies a request to a key's value, and returns the reply and the new value. None is a missing key."""
     kind = request["type"]
     if kind == "write":
         return {"type": "write_ok"}, _canonical(request["value"])
@@ -46,7 +46,7 @@ def _apply(request: Body, value: bytes | None) -> tuple[Body, bytes | None]:
 
 
 class Service:
-    """Answers requests. Subclasses say how."""
+    """The base class of services, which passes each request to `answer` and sends the reply."""
 
     def __init__(self, name: str, network: Network) -> None:
         self.name, self._network = name, network
@@ -96,6 +96,7 @@ class Store(Service):
         return self.run(sender, _canonical(request["key"]), request)
 
     def run(self, sender: str, key: bytes, request: Body) -> tuple[Body, str]:
+        """Runs a valid request on a key, and returns the reply and a note for the journal."""
         reply, value = _apply(request, self.values.get(key))
         if value is not None:
             self.put(sender, key, value)
@@ -129,7 +130,7 @@ class SequentialStore(Store):
         self._asked: set[tuple[str, bytes, str]] | None = None
 
     def answer_from_oldest(self) -> None:
-        """From now on, the first request of each kind for a key gets the oldest state that is allowed.
+        """Answers each sender's next request of each kind for a key from the oldest state that is allowed.
 
         A final read that does nothing to be fresh would otherwise be right by chance.
         """
@@ -137,19 +138,19 @@ class SequentialStore(Store):
 
     def run(self, sender: str, key: bytes, request: Body) -> tuple[Body, str]:
         state = max(self._seen.get(sender, 0), self._newest - len(self._changes))
-        asked = (sender, key, request["type"])
-        if self._asked is not None and asked not in self._asked:
-            self._asked.add(asked)
+        request_key = (sender, key, request["type"])
+        if self._asked is not None and request_key not in self._asked:
+            self._asked.add(request_key)
         else:
             state = self._rng.randint(state, self._newest)
         later = list(self._changes)[len(self._changes) - (self._newest - state) :]
         missed = [change for change in later if change.key == key]
         current = self.values.get(key)
-        then = missed[0].before if missed else current
-        reply, value = _apply(request, then)
-        if value == then:
+        old_value = missed[0].before if missed else current
+        reply, value = _apply(request, old_value)
+        if value == old_value:
             self._seen[sender] = state
-            return reply, self._stale(state, missed, current) if then != current else ""
+            return reply, self._stale(state, missed, current) if old_value != current else ""
         reply, value = _apply(request, current)
         if value is not None and value != current:
             self.put(sender, key, value)
@@ -188,14 +189,14 @@ class LastWriteWinsStore(Store):
 
     def _merge(self, replica: int, sender: str, key: bytes, value: bytes, stamp: tuple[int, int]) -> None:
         self._clocks[replica] = max(self._clocks[replica], stamp[0])
-        place = b"%d%s" % (replica, key)
-        if stamp > self._stamps.get(place, (0, 0)):
-            self._stamps[place] = stamp
-            self.put(sender, place, value)
+        replica_key = b"%d%s" % (replica, key)
+        if stamp > self._stamps.get(replica_key, (0, 0)):
+            self._stamps[replica_key] = stamp
+            self.put(sender, replica_key, value)
 
 
 class Services:
-    """All four, attached to a network."""
+    """The four services, attached to a network."""
 
     def __init__(self, network: Network, loop: Loop, rng: Random) -> None:
         self.linearizable = Store("lin-kv", network)

@@ -1,4 +1,4 @@
-"""What a workload is: requests, the clients' turns, and checks of what they saw."""
+"""The base class of workloads, which define requests, the clients' operations, and checks of the results."""
 
 from collections.abc import Iterator
 from random import Random
@@ -28,29 +28,29 @@ class Workload:
         self.timeout_ns = 5 * SECOND
 
     def setup(self) -> list[Request]:
-        """What each node is told after `init`."""
+        """Returns the requests that each node gets after `init`."""
         return []
 
     def turn(self, client: Client) -> Turn:
-        """One operation of the load."""
+        """Returns the script for a client's next operation of the load."""
         raise NotImplementedError
 
     def last_turn(self) -> Turn | None:
-        """An operation to follow all others, before the wait for the final reads."""
+        """Returns the script of an operation that follows all others, before the wait for the final reads."""
         return None
 
     def final_turn(self, client: Client) -> Turn:
-        """The final read of one client, if `has_final_reads`."""
+        """Returns the script of one client's final read. Called only if `has_final_reads`."""
         raise NotImplementedError
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
-        """Answers the workload's checks."""
+        """Yields a finding for each of the workload's checks."""
         raise NotImplementedError
 
 
 def until_ok(request: Request) -> Turn:
-    """Repeats a request that fails, a few times."""
+    """Sends a request until it succeeds, at most FINAL_ATTEMPTS times."""
     for _ in range(FINAL_ATTEMPTS):
         reply = yield request
         if reply.outcome == "ok":
@@ -59,5 +59,9 @@ def until_ok(request: Request) -> Turn:
 
 
 def errors_are_unknown(reply: Reply) -> Reply:
-    """Maelstrom's sets and counters ignore an error's code, so nodes written for them take no care of it."""
+    """Gives every error reply an unknown outcome.
+
+    Maelstrom's sets and counters ignore an error's code, so nodes written for them do not choose it with
+    care.
+    """
     return reply._replace(outcome="info") if reply.code is not None else reply

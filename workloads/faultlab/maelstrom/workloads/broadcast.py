@@ -36,18 +36,20 @@ BUSY_NS: Final = 5 * MS
 
 
 def neighbours(nodes: Sequence[str], topology: str) -> dict[str, list[str]]:
-    """Links are two-way. Grids and trees are filled row by row."""
+    """Returns each node's neighbours. Links are two-way, and grids and trees are filled row by row."""
     width = math.ceil(math.sqrt(len(nodes)))
     links: dict[str, list[str]] = {node: [] for node in nodes}
-    for place, node in enumerate(nodes[1:], start=1):
+    for index, node in enumerate(nodes[1:], start=1):
         if topology == "grid":
-            earlier = [place - width] * (place >= width) + [place - 1] * (place % width > 0)
+            above = [index - width] if index >= width else []
+            left = [index - 1] if index % width > 0 else []
+            earlier = above + left
         elif topology == "line":
-            earlier = [place - 1]
+            earlier = [index - 1]
         elif topology == "total":
-            earlier = list(range(place))
+            earlier = list(range(index))
         else:
-            earlier = [(place - 1) // int(topology.removeprefix("tree") or 2)]
+            earlier = [(index - 1) // int(topology.removeprefix("tree") or 2)]
         for other in earlier:
             links[node].append(nodes[other])
             links[nodes[other]].append(node)
@@ -133,9 +135,12 @@ def _fast_enough(record: Record, values: GrowingSet, latencies: Sequence[int], b
         # A read takes no time on the network, so its round trip shows how long a node waits for a CPU.
         trips = [(read.end or 0) - read.start for read in values.reads]
         per_hop_ms = (late.mean_ns + sum(trips) / len(trips)) / MS
-        kept = record.options.latency / (record.options.latency + per_hop_ms)
+        network_share = record.options.latency / (record.options.latency + per_hop_ms)
         stall_ms = (late.max_ns + max(trips)) / MS
-        if median * kept < bounds.median_latency_ms and (longest - stall_ms) * kept < bounds.max_latency_ms:
+        if (
+            median * network_share < bounds.median_latency_ms
+            and (longest - stall_ms) * network_share < bounds.max_latency_ms
+        ):
             return FAST_ENOUGH.unknown(
                 f"{text}, but the machine was so busy that it added about {per_hop_ms:.0f} ms to each hop "
                 f"and stalled for up to {stall_ms:.0f} ms: close other programs, and try again"

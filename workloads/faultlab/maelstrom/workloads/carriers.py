@@ -20,7 +20,7 @@ _CLIENTS_FIELDS: Final = ("message", "element")
 
 
 class Carried(NamedTuple):
-    """The way of one value."""
+    """The messages that carried one value."""
 
     messages: Sequence[Message]
     doubtful: bool
@@ -36,24 +36,26 @@ class Carriers:
     """Searches the messages of one run."""
 
     def __init__(self, record: Record, adds: Mapping[int, Sequence[Operation]]) -> None:
-        """`adds` has, by value and in the order of time, the adds that may have happened."""
+        """`adds` maps each value to its adds that may have happened, in order of time."""
         self._record, self._adds = record, adds
         self._has: dict[tuple[_Field, int], bool] = {}
 
     def of(self, value: int) -> Carried:
         """Returns the messages between servers that carry the value."""
         until_ns = self._record.journal.full_at_ns or self._record.end_ns
-        others = [each for each, adds in self._adds.items() if each != value and adds[0].start < until_ns]
+        others = [other for other, adds in self._adds.items() if other != value and adds[0].start < until_ns]
         sample = spread(others, _VALUES_COMPARED)
-        messages, doubtful = [], False
+        messages: list[Message] = []
+        ambiguous = False
         for message, fields in self._sightings(value):
             if any(self._carries_most(field, sample) for field in fields):
                 messages.append(message)
             else:
-                doubtful = True
-        return Carried(messages, doubtful)
+                ambiguous = True
+        return Carried(messages, ambiguous)
 
     def _carries_most(self, field: _Field, values: Sequence[int]) -> bool:
+        """Returns whether more than half of the values appear in this field of some message."""
         for value in values:
             if (field, value) not in self._has:
                 self._has[field, value] = any(field in fields for _, fields in self._sightings(value))
@@ -67,44 +69,47 @@ class Carriers:
         """
         record, adds = self._record, self._adds[value]
         digits = b"%d" % value
-        knows_ns = {each.member: each.start - MS for each in reversed(adds)}
+        known_since_ns = {add.member: add.start - MS for add in reversed(adds)}
         lone_names = set(_CLIENTS_FIELDS)
         for message in record.journal.messages:
             if digits not in message.body or message.dest.startswith("c"):
                 continue
-            if message.sent_ns < knows_ns.get(message.origin, record.end_ns + 1):
+            if message.sent_ns < known_since_ns.get(message.origin, record.end_ns + 1):
                 continue
             fields = _fields_with(message.body, value)
             if message.origin == adds[0].member and message.sent_ns < adds[0].start + _PROMPT_NS:
-                lone_names |= {each.name for each in fields if not each.is_collection}
-            if not (fields := {each for each in fields if each.is_collection or each.name in lone_names}):
+                lone_names |= {field.name for field in fields if not field.is_collection}
+            if not (fields := {field for field in fields if field.is_collection or field.name in lone_names}):
                 continue
             if message.fate == ARRIVED:
-                knows_ns[message.dest] = min(message.ended_ns, knows_ns.get(message.dest, message.ended_ns))
+                known_since_ns[message.dest] = min(
+                    message.ended_ns, known_since_ns.get(message.dest, message.ended_ns)
+                )
             yield message, fields
 
 
 def spread(values: Sequence[int], most: int) -> Sequence[int]:
-    """Returns at most that many, evenly spaced, with the first and the last."""
+    """Returns at most `count` evenly spaced values, including the first and the last."""
     if len(values) <= most:
         return values
     return [values[step * (len(values) - 1) // (most - 1)] for step in range(most)]
 
 
 def _fields_with(body: bytes, number: int) -> set[_Field]:
-    """Returns the fields whose value is the number, or that hold it as an item or a key at any depth."""
+    """Returns the fields whose value is the number, or that contain it as an item or a key at any depth."""
     try:
         todo: list[tuple[str, Any]] = [("", msgspec.json.decode(body))]
     except (ValueError, RecursionError):
         return set()
-    found = set()
+    found: set[_Field] = set()
     while todo:
         outermost, value = todo.pop()
         if (number if isinstance(value, list) else str(number)) in value:
             found.add(_Field(outermost, is_collection=True))
-        for name, each in value.items() if isinstance(value, dict) else (("", item) for item in value):
-            if isinstance(each, list | dict):
-                todo.append((outermost or name, each))
-            elif each == number and name not in ("", "msg_id", "in_reply_to"):
+        children = value.items() if isinstance(value, dict) else (("", element) for element in value)
+        for name, child in children:
+            if isinstance(child, list | dict):
+                todo.append((outermost or name, child))
+            elif child == number and name not in ("", "msg_id", "in_reply_to"):
                 found.add(_Field(name, is_collection=False))
     return found

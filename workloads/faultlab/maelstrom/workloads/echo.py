@@ -28,11 +28,17 @@ class Echo(Workload):
 
     @classmethod
     def judge(cls, record: Record) -> Iterator[Finding]:
-        asked = [each for each in record.operations if each.outcome == "ok" or not record.stopped(each)]
-        differ = (each for each in asked if each.result != each.value)
-        wrong = max(differ, key=record.was_answered, default=None)  # A wrong answer proves more than none.
+        judged = [
+            operation
+            for operation in record.operations
+            if operation.outcome == "ok" or not record.stopped(operation)
+        ]
+        mismatches = (operation for operation in judged if operation.result != operation.value)
+        wrong = max(
+            mismatches, key=record.was_answered, default=None
+        )  # A wrong answer proves more than none.
         if wrong is None:
-            yield ECHOED.passed(f"{counted(len(asked), 'text')} came back")
+            yield ECHOED.passed(f"{counted(len(judged), 'text')} came back")
             return
         got = shown(wrong.result) if wrong.outcome == "ok" else wrong.error
         sent = f"{wrong.member} was sent {shown(wrong.value)} at {seconds(wrong.start)}"

@@ -50,16 +50,25 @@ _PAUSE: Final = Wait(SECOND // 5)
 
 
 def _fit_poll(asked: Mapping[str, int], reply: Reply) -> Reply:
-    polled = {key: [list(pair) for pair in pairs] for key, pairs in (reply.value or {}).items() if pairs}
+    """Drops keys without messages from a poll's reply.
+
+    Raises `ReplyMismatch` for a key that was not requested.
+    """
+    polled: dict[str, list[list[int]]] = {}
+    for key, pairs in (reply.value or {}).items():
+        if pairs:
+            polled[key] = [list(pair) for pair in pairs]
     if extra := polled.keys() - asked.keys():
         raise Misfit(f"nobody asked for the key {shown(min(extra))}")
     return reply._replace(value=polled)
 
 
 def _fit_list(asked: Sequence[str], reply: Reply) -> Reply:
-    """Null and -1 are common ways to say that a key has no commit, and mislead no consumer."""
-    found = reply.value or {}
-    return reply._replace(value={key: found[key] for key in asked if found.get(key) not in (None, -1)})
+    """Keeps the requested keys that have a commit. Null and -1 are common, harmless ways to say none."""
+    committed = reply.value or {}
+    return reply._replace(
+        value={key: committed[key] for key in asked if committed.get(key) not in (None, -1)}
+    )
 
 
 def _poll(positions: Mapping[str, int]) -> Request:
@@ -67,7 +76,7 @@ def _poll(positions: Mapping[str, int]) -> Request:
 
 
 def _reached(reply: Reply) -> dict[str, int]:
-    """The highest offset that a poll returned for each key."""
+    """Returns the highest offset that a poll returned for each key."""
     return {key: max(pairs)[0] for key, pairs in (reply.value or {}).items()}
 
 
@@ -89,9 +98,9 @@ class Kafka(Workload):
         super().__init__(options, rng)
         self._keys = Keys(options, rng)
         self._positions: dict[int, dict[str, int]] = {}
-        """By client and key: the offset to poll next."""
+        """The offset to poll next, by client and key."""
         self._highest: dict[str, int] = {}
-        """By key: the highest offset that a send returned."""
+        """The highest offset that a send returned, by key."""
         self._commits = offsets.Commits()
 
     def turn(self, client: Client) -> Turn:
@@ -122,6 +131,7 @@ class Kafka(Workload):
             yield from self._list_everything(client)
 
     def _poll_everything(self, client: Client) -> Turn:
+        """Polls every log up to its last acknowledged offset, or until progress stops."""
         behind = dict.fromkeys(self._highest, 0)
         progress_ns = began_ns = client.now
         while behind:
@@ -139,11 +149,11 @@ class Kafka(Workload):
                 yield _PAUSE
 
     def _list_everything(self, client: Client) -> Turn:
-        """Asks again while an answer is old, since offsets may be in a store that catches up by chance."""
+        """Lists all committed offsets, and retries stale ones, since their store may catch up by chance."""
         behind = list(self._commits.keys)
         ends_ns = client.now + _TIMEOUT_NS
         while behind:
-            fresh = set()
+            fresh: set[str] = set()
             for keys in _batches(behind):
                 reply = yield _list(keys)
                 if reply.outcome == "ok":

@@ -33,7 +33,7 @@ LINEARIZABLE: Final = Check("linearizable", "Did each key behave like one regist
 _VALUES: Final = 5
 _MOST_UNKNOWN: Final = 10
 _MOST_OPERATIONS: Final = 1000
-"""A key is retired at either. Each write with an unknown outcome can double the checker's work."""
+"""A key is retired at either limit. Each write with an unknown outcome can double the checker's work."""
 
 
 @dataclass

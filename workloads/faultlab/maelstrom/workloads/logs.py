@@ -28,31 +28,35 @@ _ADVICE: Final = {
 
 def judge(record: Record) -> Iterator[Finding]:
     logs = Logs(record.operations)
-    messages = counted(len({(seen.key, seen.offset) for seen in logs.sightings}), "message")
+    messages = counted(len({(sighting.key, sighting.offset) for sighting in logs.sightings}), "message")
     yield _first(ONE_LOG, logs.misplaced(), f"{messages}, each at an offset of its own")
     yield _first(IN_ORDER, logs.out_of_order(), f"{counted(len(logs.polls), 'poll')} skipped nothing")
     yield _delivered(record, logs.sightings)
 
 
 def _first(check: Check, violations: Iterator[Violation], otherwise: str) -> Finding:
-    if found := next(violations, None):
-        return check.failed(found.message, *found.operations, advice=_ADVICE.get(found.kind, ""))
+    if violation := next(violations, None):
+        return check.failed(violation.message, *violation.operations, advice=_ADVICE.get(violation.kind, ""))
     return check.passed(otherwise)
 
 
 def _delivered(record: Record, sightings: list[Sighting]) -> Finding:
-    sent = [seen for seen in sightings if seen.operation.f == "send"]
+    sent = [sighting for sighting in sightings if sighting.operation.f == "send"]
     doubt = ""
     losses: list[tuple[Sighting, Operation]] = []
     for node, polls in record.finals("poll").items():
-        last = {key: poll for poll in polls for key in poll.value}
-        got = {(key, message) for poll in polls for key, pairs in poll.result.items() for _, message in pairs}
-        for seen in sent:
-            if (seen.key, seen.message) in got:
+        last_poll_by_key: dict[str, Operation] = {}
+        delivered: set[tuple[str, int]] = set()
+        for final_poll in polls:
+            last_poll_by_key.update(dict.fromkeys(final_poll.value, final_poll))
+            for key, pairs in final_poll.result.items():
+                delivered.update((key, message) for _, message in pairs)
+        for send in sent:
+            if (send.key, send.message) in delivered:
                 continue
-            poll = last.get(seen.key)
-            if poll and _proves_loss(poll, seen):
-                losses.append((seen, poll))
+            poll = last_poll_by_key.get(send.key)
+            if poll and _proves_loss(poll, send):
+                losses.append((send, poll))
             else:
                 doubt = f"{node}'s final polls failed, or were too slow to reach the end of every log"
     if losses:
@@ -63,19 +67,22 @@ def _delivered(record: Record, sightings: list[Sighting]) -> Finding:
 
 
 def _proves_loss(poll: Operation, missing: Sighting) -> bool:
-    """A poll may stop early, so only one that had nothing more, or went past the message, proves its loss."""
+    """Returns whether a poll proves a message lost: it had nothing more, or went past the message.
+
+    A poll that merely stopped early proves nothing.
+    """
     offsets = [offset for offset, _ in poll.result.get(missing.key, ())]
     stopped_early = bool(offsets) and poll.value[missing.key] <= max(offsets) < missing.offset
     return not stopped_early
 
 
 def _undelivered(losses: list[tuple[Sighting, Operation]]) -> Finding:
-    """Each loss is a send, and the final poll that should have returned its message."""
+    """Returns the failed finding. Each loss is a send, and the final poll that should have returned it."""
     lost: dict[str, dict[str, list[int]]] = {}
-    for seen, poll in losses:
-        insort(lost.setdefault(str(poll.member), {}).setdefault(seen.key, []), seen.offset)
-    count = len({(seen.key, seen.message) for seen, _ in losses})
-    seen, poll = losses[0]
-    sentence = f"in the log of key {seen.key}, {seen}, but {poll.member}'s final polls never returned it"
+    for send, poll in losses:
+        insort(lost.setdefault(str(poll.member), {}).setdefault(send.key, []), send.offset)
+    count = len({(lost_send.key, lost_send.message) for lost_send, _ in losses})
+    send, poll = losses[0]
+    sentence = f"in the log of key {send.key}, {send}, but {poll.member}'s final polls never returned it"
     figures = [Figure("messagesLost", "Messages missing on some node", count, harm=True)]
-    return DELIVERED.failed(sentence, seen.operation, poll)._replace(lost=lost, figures=figures)
+    return DELIVERED.failed(sentence, send.operation, poll)._replace(lost=lost, figures=figures)

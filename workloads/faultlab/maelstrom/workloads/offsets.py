@@ -45,19 +45,28 @@ class Commits:
         end_ns: int,
         operation: Operation | None = None,
     ) -> None:
-        for key, offset in offsets.items() if outcome != "fail" else ():
+        if outcome == "fail":
+            return
+        for key, offset in offsets.items():
             commit = _Commit(offset, start_ns, end_ns if outcome == "ok" else _NEVER, operation)
             self._by_key.setdefault(key, []).append(commit)
 
     def has(self, key: str, offset: int, before_ns: int = _NEVER) -> bool:
-        return any(each.offset == offset and each.start_ns < before_ns for each in self._by_key.get(key, ()))
+        """Returns whether a commit of this offset began before `before_ns`."""
+        return any(
+            commit.offset == offset and commit.start_ns < before_ns for commit in self._by_key.get(key, ())
+        )
 
     def newer_than(self, key: str, offset: int | None, before_ns: int = _NEVER) -> _Commit | None:
-        """The last commit, acknowledged before that time, that makes this answer old."""
+        """Returns the last commit acknowledged before `before_ns` that makes `offset` stale, or None."""
         commits = self._by_key.get(key, [])
-        ended_ns = max((each.end_ns for each in commits if each.offset == offset), default=-1)
-        newer = (each for each in reversed(commits) if each.start_ns > ended_ns and each.end_ns < before_ns)
-        return next((each for each in newer if offset is None or ended_ns < 0 or each.offset > offset), None)
+        ended_ns = max((commit.end_ns for commit in commits if commit.offset == offset), default=-1)
+        newer = (
+            commit for commit in reversed(commits) if commit.start_ns > ended_ns and commit.end_ns < before_ns
+        )
+        return next(
+            (commit for commit in newer if offset is None or ended_ns < 0 or commit.offset > offset), None
+        )
 
     def is_current(self, key: str, offset: int | None) -> bool:
         return self.newer_than(key, offset) is None
@@ -67,7 +76,9 @@ def judge(record: Record) -> Finding:
     commits = Commits()
     for commit in record.named("commit_offsets"):
         commits.add(commit.value, commit.outcome, commit.start, commit.end or _NEVER, commit)
-    listings = [each for each in record.named("list_committed_offsets") if each.outcome == "ok"]
+    listings = [
+        operation for operation in record.named("list_committed_offsets") if operation.outcome == "ok"
+    ]
     zeros = old = 0
     for listing in listings:
         for key in listing.value:
@@ -81,7 +92,7 @@ def judge(record: Record) -> Finding:
                     )
                 zeros += 1
             old += listing.start < record.final_ns and bool(commits.newer_than(key, offset, listing.start))
-    remarks = []
+    remarks: list[str] = []
     if zeros:
         remarks.append(
             "The offset 0 was listed for a key that had no such commit: leave the key out, or a consumer "
@@ -100,14 +111,16 @@ def _final(record: Record, commits: Commits) -> Finding:
     doubt = ""
     remarks: list[str] = []
     for node, listings in record.finals("list_committed_offsets").items():
-        last = {key: listing for listing in listings for key in listing.value}
+        last_listing: dict[str, Operation] = {}
+        for listing in listings:
+            last_listing.update(dict.fromkeys(listing.value, listing))
         for key in commits.keys:
-            if key not in last:
+            if key not in last_listing:
                 doubt = f"{node} did not list all committed offsets in the end"
                 continue
-            offset = last[key].result.get(key)
+            offset = last_listing[key].result.get(key)
             if (newer := commits.newer_than(key, offset or 0)) and newer.operation:
-                return _forgotten(record, key, newer, last[key])
+                return _forgotten(record, key, newer, last_listing[key])
             if offset is None and not commits.is_current(key, None) and not remarks:
                 remarks.append(
                     f"{node} listed no offset for key {key}, although offset 0 was committed. If it takes 0 "
@@ -128,10 +141,10 @@ def _forgotten(record: Record, key: str, commit: _Commit, listing: Operation) ->
         advice = f"{node} was killed at {seconds(killed_ns)}, and lost what it kept in memory."
     elif taker != node:
         advice = "Every node must know the committed offsets: a consumer may move to another."
-    listed = "no offset" if offset is None else f"offset {offset}"
+    offset_text = "no offset" if offset is None else f"offset {offset}"
     return COMMITS_KEPT.failed(
         f"{taker} acknowledged the commit of offset {commit.offset} for key {key} at "
-        f"{seconds(commit.end_ns, 3)}, but {node} still listed {listed} at {seconds(listing.start)}",
+        f"{seconds(commit.end_ns, 3)}, but {node} still listed {offset_text} at {seconds(listing.start)}",
         commit.operation,
         listing,
         advice=advice,

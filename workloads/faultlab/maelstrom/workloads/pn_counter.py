@@ -1,6 +1,7 @@
 """The workload `pn-counter`."""
 
 from collections.abc import Iterator, Sequence
+from itertools import chain
 from typing import ClassVar, Final
 
 from faultlab.history import Operation
@@ -35,7 +36,7 @@ class Counter(Workload):
             yield from self._add(self.rng.choice(self.deltas))
 
     def last_turn(self) -> Turn:
-        """Only one node takes part in it, so the others cannot be up to date by chance."""
+        """Adds 1 through a single node, so that the others cannot be up to date by chance."""
         return self._add(1)
 
     def final_turn(self, _client: Client) -> Turn:
@@ -51,14 +52,15 @@ class Counter(Workload):
         unknown = [add.value for add in adds if add.outcome == "info"]
         lowest, possible = _sums(unknown)
         finals = record.finals("read")
-        for read in (read for reads in finals.values() for read in reads):
+        final_reads = list(chain.from_iterable(finals.values()))
+        for read in final_reads:
             above = read.result - certain - lowest
             if above < 0 or not possible >> above & 1:
                 yield _wrong(record, read, certain, unknown)
                 return
         if unread := [node for node, reads in finals.items() if not reads]:
             yield ADDS_UP.unknown(f"no final read succeeded on {listed(unread)}")
-        elif len(values := {read.result for reads in finals.values() for read in reads}) > 1:
+        elif len(values := {read.result for read in final_reads}) > 1:
             yield ADDS_UP.unknown(
                 f"the nodes ended with different values, {listed(sorted(values))}, and with "
                 f"{counted(len(unknown), 'unknown add')} any of them may be right"
@@ -68,7 +70,7 @@ class Counter(Workload):
 
 
 def _sums(deltas: Sequence[int]) -> tuple[int, int]:
-    """The lowest sum of a subset, and an integer whose bit k says whether `lowest + k` is such a sum."""
+    """Returns the lowest subset sum, and a bit set whose bit k says whether `lowest + k` is one too."""
     possible = 1
     for delta in deltas:
         possible |= possible << abs(delta)
@@ -76,6 +78,7 @@ def _sums(deltas: Sequence[int]) -> tuple[int, int]:
 
 
 def _wrong(record: Record, read: Operation, certain: int, unknown: Sequence[int]) -> Finding:
+    """Returns the failed finding for a final read. `certain` is the sum of the acknowledged adds."""
     text = f"{read.member}'s final read was {read.result:,}, but the acknowledged adds come to {certain:,}"
     if unknown:
         text += f", and no choice of the {counted(len(unknown), 'unknown add')} makes up the difference"
@@ -96,7 +99,7 @@ def _wrong(record: Record, read: Operation, certain: int, unknown: Sequence[int]
 
 
 def _advice(record: Record, read: Operation, certain: int) -> str:
-    """What the final values and the faults say about the cause. Empty if they say nothing."""
+    """Returns what the final values and the faults suggest about the cause, or "" if nothing."""
     finals = {node: reads[-1].result for node, reads in record.finals("read").items() if reads}
     values = sorted({read.result, *finals.values()})
     all_agree = len(values) == 1 and len(finals) == len(record.options.nodes) > 1
@@ -104,6 +107,6 @@ def _advice(record: Record, read: Operation, certain: int) -> str:
         return "All nodes ended with that value, so look at how adds are stored and combined."
     if (killed_ns := record.last_kill_ns(read.member)) is not None:
         return f"{read.member} was killed at {seconds(killed_ns)}, and lost what it kept in memory."
-    if right := [node for node, value in finals.items() if value == certain]:
-        return f"{listed(right)} ended with that sum, so the adds were not lost."
+    if correct_nodes := [node for node, value in finals.items() if value == certain]:
+        return f"{listed(correct_nodes)} ended with that sum, so the adds were not lost."
     return f"The nodes disagree: they ended with {listed(values)}." if len(values) > 1 else ""

@@ -24,7 +24,7 @@ _VALUES_TRACED: Final = 5
 
 
 def null_as_empty(reply: Reply) -> Reply:
-    """Go encodes an empty slice as null."""
+    """Replaces a null value by an empty list, because Go encodes an empty slice as null."""
     return reply._replace(value=reply.value or [])
 
 
@@ -35,9 +35,9 @@ class GrowingSet:
         self.record, self._add = record, add
         self.reads = [read for read in record.named("read") if read.outcome == "ok"]
         self.adds: dict[int, Operation] = {}
-        """By element: its first add that may have happened."""
+        """Each element's first add that may have happened."""
         self.known_ns: dict[int, int] = {}
-        """By element: when it was acknowledged or first read, whichever came first."""
+        """When each element was acknowledged or first read, whichever came first."""
         for operation in record.named(add):
             if operation.outcome != "fail":
                 self.adds.setdefault(operation.value, operation)
@@ -58,9 +58,12 @@ class GrowingSet:
         yield self._invented()
 
     def stable_latencies_ms(self) -> list[int]:
-        """Sorted. For each element of the last read: from when it was known to the last read without it."""
+        """Returns the sorted stable latencies of the elements in the last read.
+
+        An element's latency is the time from when it was known to the start of the last read that lacked it.
+        """
         undecided = set(self.reads[-1].result).intersection(self.known_ns) if self.reads else set()
-        latencies = []
+        latencies: list[int] = []
         for read in reversed(self.reads):
             for element in undecided.difference(read.result):
                 latencies.append(max(0, read.start - self.known_ns[element]) // MS)
@@ -84,15 +87,20 @@ class GrowingSet:
         return NOTHING_LOST.passed(f"every node has all {counted(len(self.known_ns), 'value')}")
 
     def _first_loss(self, missing: dict[str, dict[int, Operation]]) -> Finding:
-        """`missing` has, by node and element, the final read that lacks it."""
-        lost = {element for elements in missing.values() for element in elements}
+        """Returns the failed finding, with the story of one lost element.
+
+        `missing` has, by node and element, the final read that lacks the element.
+        """
+        lost: set[int] = set()
+        for lacking in missing.values():
+            lost.update(lacking)
         adds: dict[int, list[Operation]] = {}
         for add in self.record.named(self._add):
             if add.outcome != "fail":
                 adds.setdefault(add.value, []).append(add)
-        element, carried = _clearest(Carriers(self.record, adds), [each for each in adds if each in lost])
+        element, carried = _clearest(Carriers(self.record, adds), [value for value in adds if value in lost])
         read = next(elements[element] for elements in missing.values() if element in elements)
-        returned = [each for each in self.reads if element in each.result]
+        returned = [other_read for other_read in self.reads if element in other_read.result]
         fate = Trace(self.record, adds[element], returned, read, carried).fate()
         return NOTHING_LOST.failed(fate.story, adds[element][0], read)._replace(
             messages=fate.messages,
@@ -106,16 +114,18 @@ class GrowingSet:
         unexpected = unexpected_values(in_order, self._add, lambda read: Intervals.of(read.result))
         first, elements = next(unexpected, (None, Intervals()))
         for read in sorted(self.reads, key=lambda read: read.end or 0):
-            at = f"{read.member}'s read at {seconds(read.start)}"
+            read_text = f"{read.member}'s read at {seconds(read.start)}"
             if read is first:
                 return NOTHING_INVENTED.failed(
-                    f"{at} has {min(elements)}, although no client had added it, or the add was refused", read
+                    f"{read_text} has {min(elements)}, although no client had added it, "
+                    "or the add was refused",
+                    read,
                 )
             if len(set(read.result)) < len(read.result):
                 ordered = sorted(read.result)
-                element = next(one for one, other in pairwise(ordered) if one == other)
+                element = next(value for value, successor in pairwise(ordered) if value == successor)
                 return NOTHING_INVENTED.failed(
-                    f"{at} has {element} {times(ordered.count(element))}",
+                    f"{read_text} has {element} {times(ordered.count(element))}",
                     self.adds[element],
                     read,
                     advice="A value can arrive more than once: keep a set, not a list.",
@@ -124,7 +134,7 @@ class GrowingSet:
 
 
 def _clearest(carriers: Carriers, lost: Sequence[int]) -> tuple[int, Carried]:
-    """Returns the first lost value with its way, or else a later one whose way is not in doubt."""
+    """Returns a lost value and the messages that carried it, preferring an unambiguous one."""
     first = carriers.of(lost[0])
     if first.doubtful:
         for element in spread(lost, _VALUES_TRACED)[1:]:

@@ -13,9 +13,9 @@ from faultlab.maelstrom.words import seconds, shown
 from faultlab.sim.loop import MS
 
 _READS_KEPT: Final = 32
-"""For each node and key: the latest, on any of which a write may be based."""
+"""How many of the latest reads are kept for each node and key. A write may be based on any of them."""
 _ADDS_SEARCHED: Final = 100
-"""The latest of a node before a write."""
+"""How many of a node's latest adds before a write are searched."""
 _AFTER_THE_REPLY_NS: Final = 50 * MS
 _LONGEST_KEY: Final = 10_000
 
@@ -25,7 +25,7 @@ class _Access(NamedTuple):
 
     kind: str
     key: str
-    """As JSON."""
+    """The key as JSON."""
     value: Any
     """What was read or written. A missing key reads as 0."""
     request: Message
@@ -59,7 +59,7 @@ class LostUpdate(NamedTuple):
 
 
 def lost_update(record: Record, right_sum: int) -> LostUpdate | None:
-    """Returns the first one, unless its key ended with the right sum all the same."""
+    """Returns the first lost update in a store, unless its key ended with the right sum all the same."""
     adds: dict[str | None, list[Operation]] = defaultdict(list)
     for add in sorted(record.named("add"), key=lambda add: add.start):
         adds[add.member].append(add)
@@ -93,11 +93,14 @@ def stale_final_readers(record: Record) -> list[str]:
 def _overwrites(
     write: _Access, replaced: _Access, reads: Sequence[_Access], adds: Sequence[Operation]
 ) -> LostUpdate | None:
-    """`reads` and `adds` are those of the node that writes."""
+    """Returns the lost update if `write` is an older read plus an add, and ignores the `replaced` value.
+
+    `reads` and `adds` are those of the node that writes.
+    """
     if type(write.value) is not int or type(replaced.value) is not int:
         return None
     sent_ns = write.request.sent_ns
-    known = [each for each in reads if type(each.value) is int and 0 < each.reply.ended_ns <= sent_ns]
+    known = [access for access in reads if type(access.value) is int and 0 < access.reply.ended_ns <= sent_ns]
     if all(read.value == replaced.value for read in known):
         return None
     begun = bisect_right(adds, sent_ns, key=lambda add: add.start)
@@ -107,7 +110,7 @@ def _overwrites(
     if any(replaced.value + add.value == write.value for add in open_adds):
         return None  # The write may as well be based on the value that it replaced.
     for add in open_adds:
-        during = [each for each in known if add.start <= each.request.sent_ns <= (add.end or sent_ns)]
+        during = [access for access in known if add.start <= access.request.sent_ns <= (add.end or sent_ns)]
         for read in reversed(during):
             if read.value + add.value == write.value:
                 return LostUpdate(add, read, replaced, write)
@@ -117,22 +120,22 @@ def _overwrites(
 def _accesses(record: Record, store: str) -> Iterator[_Access]:
     """Yields the reads and changes in the order of their effect. A store answers each request on arrival."""
     messages = record.journal.messages
-    requests = [each for each in messages if each.dest == store and each.fate == ARRIVED]
-    requests.sort(key=lambda each: each.ended_ns)
-    replies = (each for each in messages if each.origin == store)
+    requests = [message for message in messages if message.dest == store and message.fate == ARRIVED]
+    requests.sort(key=lambda message: message.ended_ns)
+    replies = (message for message in messages if message.origin == store)
     for request in requests:
-        asked = read_body(request.origin, request.body)
-        if "in_reply_to" in asked and "msg_id" not in asked:
+        request_body = read_body(request.origin, request.body)
+        if "in_reply_to" in request_body and "msg_id" not in request_body:
             continue  # The store ignores it.
         if (reply := next(replies, None)) is None:
             return
-        answer = read_body(request.origin, reply.body)
-        if (reply.dest, answer.get("in_reply_to")) != (request.src, asked.get("msg_id")):
-            return  # The journal was full before this request's turn.
-        kind, key = asked.get("type"), shown(asked.get("key"), _LONGEST_KEY)
-        if answer["type"] == "read_ok" or (kind == "read" and answer.get("code") == NO_SUCH_KEY):
-            yield _Access("read", key, answer.get("value", 0), request, reply)
-        elif answer["type"] == "write_ok":
-            yield _Access("write", key, asked["value"], request, reply)
-        elif answer["type"] == "cas_ok" and not reply.note:
-            yield _Access("cas", key, asked["to"], request, reply)
+        reply_body = read_body(request.origin, reply.body)
+        if (reply.dest, reply_body.get("in_reply_to")) != (request.src, request_body.get("msg_id")):
+            return  # The journal was full before the reply to this request.
+        kind, key = request_body.get("type"), shown(request_body.get("key"), _LONGEST_KEY)
+        if reply_body["type"] == "read_ok" or (kind == "read" and reply_body.get("code") == NO_SUCH_KEY):
+            yield _Access("read", key, reply_body.get("value", 0), request, reply)
+        elif reply_body["type"] == "write_ok":
+            yield _Access("write", key, request_body["value"], request, reply)
+        elif reply_body["type"] == "cas_ok" and not reply.note:
+            yield _Access("cas", key, request_body["to"], request, reply)

@@ -27,15 +27,17 @@ _INTO: Final = {
 
 
 class Fate(NamedTuple):
+    """The story of how a value failed to reach a node."""
+
     story: str
     messages: Sequence[Message] = ()
-    """Those that show it."""
+    """The messages that show what happened."""
     blamed: Sequence[tuple[str, int]] = ()
-    """As in a `Finding`."""
+    """The blamed nodes, each with the time at which its log is of interest."""
 
 
 class Trace:
-    """The way of one value to the node whose final read lacks it."""
+    """Follows one value towards the node whose final read lacks it."""
 
     def __init__(
         self,
@@ -45,13 +47,14 @@ class Trace:
         final: Operation,
         carried: Carried,
     ) -> None:
-        """`adds` are those of the value that may have happened, and `reads` all that returned it."""
+        """`adds` are the value's adds that may have happened, and `reads` are all reads that returned it."""
         self._record, self._adds, self._reads, self._final = record, adds, reads, final
         self._value, self._node = adds[0].value, final.member
         self._carriers, self._doubtful = carried
         self._took = f"{adds[0].member} took it at {seconds(adds[0].start)}"
 
     def fate(self) -> Fate:
+        """Returns the first explanation that the messages support."""
         to_node = [message for message in self._carriers if message.dest == self._node]
         late = [message for message in to_node if self._is_late(message)]
         if forgotten := self._forgotten(to_node):
@@ -62,8 +65,8 @@ class Trace:
             return self._too_late(late[0])
         if to_node:
             return self._dropped(to_node)
-        shown = self._carriers or self._sent_instead()
-        return Fate(f"{self._node} never got {self._value}: {self._unsent()}", shown, self._holders())
+        evidence = self._carriers or self._sent_instead()
+        return Fate(f"{self._node} never got {self._value}: {self._unsent()}", evidence, self._holders())
 
     def _sent_instead(self) -> list[Message]:
         """Returns the first message that the client's node sent another node after it took the value."""
@@ -86,7 +89,7 @@ class Trace:
         return not message.dropped and (message.fate != ARRIVED or message.ended_ns > deadline_ns)
 
     def _is_incomplete(self) -> bool:
-        """Whether the value may have travelled unseen, in a form like a bit set or after a full journal."""
+        """Returns whether the value may have travelled unseen, as in a bit set or after a full journal."""
         reached = {add.member for add in self._adds} | {message.dest for message in self._carriers}
         unexplained = any(read.member not in reached for read in self._reads)
         return unexplained or self._doubtful or self._record.journal.full_at_ns is not None
@@ -109,8 +112,10 @@ class Trace:
             return None
         killed_ns = self._record.last_kill_ns(node)
         since_restart = [sign for sign in signs if killed_ns is None or sign[1] > killed_ns]
-        how, when_ns, messages = (since_restart or signs)[0]
-        story = f"{node} {how} the value {self._value} at {seconds(when_ns)}, but its final read lacks it"
+        verb_phrase, when_ns, messages = (since_restart or signs)[0]
+        story = (
+            f"{node} {verb_phrase} the value {self._value} at {seconds(when_ns)}, but its final read lacks it"
+        )
         if killed_ns is not None and not since_restart:
             story += f": it was killed at {seconds(killed_ns)}"
             if not self._is_incomplete():
@@ -124,13 +129,15 @@ class Trace:
         had_ns = [given_ns, *(message.ended_ns for message in path[:-1])]
         since_ns, slow = max(zip(had_ns, path, strict=True), key=lambda hop: hop[1].sent_ns - hop[0])
         story = f"{self._node}'s final read at {seconds(self._final.start)} lacks {self._value}: "
-        travel_ns = sum((each.ended_ns or self._record.end_ns) - each.sent_ns for each in path)
+        travel_ns = sum((hop.ended_ns or self._record.end_ns) - hop.sent_ns for hop in path)
         if travel_ns > slow.sent_ns - since_ns:
             return Fate(f"{story}{self._took}, and the network's latency kept it from arriving in time", path)
         story += f"{slow.origin} had it from {seconds(since_ns)}, "
         link = (slow.origin, slow.dest)
         before = self._carriers[: self._carriers.index(slow)]
-        dropped = [each for each in before if each.dropped and (each.origin, each.dest) == link]
+        dropped = [
+            message for message in before if message.dropped and (message.origin, message.dest) == link
+        ]
         if dropped:
             story += f"sent it to {slow.dest} {_INTO[dropped[-1].fate]}, and again"
         else:
@@ -153,9 +160,10 @@ class Trace:
             f"{self._node} never got {self._value}: {listed(senders)} sent it {how_often}, {when}, "
             f"{_INTO[last.fate]}, and never again"
         )
-        return Fate(
-            story, [*(step for sender in senders for step in _path(self._carriers, sender)), *to_node]
-        )
+        messages: list[Message] = []
+        for sender in senders:
+            messages += _path(self._carriers, sender)
+        return Fate(story, [*messages, *to_node])
 
     def _unsent(self) -> str:
         """Says how far a value came that nobody sent to the node."""
@@ -167,12 +175,14 @@ class Trace:
             if len(timely) < len(self._carriers):
                 rest += " in time"
             return f"{took}, {dropped.origin} sent it to {dropped.dest} {_INTO[dropped.fate]}, and {rest}"
-        if late := next((each for each in self._carriers if each.dest not in (*reached, add.member)), None):
+        if late := next(
+            (message for message in self._carriers if message.dest not in (*reached, add.member)), None
+        ):
             sent = f"{late.origin} sent it to {late.dest} at {seconds(late.sent_ns)}"
             return f"{took}, and it was still spreading when the final reads began: {sent}"
         if not reached:
             return self._never_left()
-        if any(each in self._record.options.nodes for each in reached):
+        if any(recipient in self._record.options.nodes for recipient in reached):
             return f"{took} and it reached {listed(reached)}, but nobody passed it on from there"
         return f"{took} and sent it to {listed(reached)}, but {self._node} never read it from there"
 
@@ -183,19 +193,21 @@ class Trace:
         if killed_ns is not None and killed_ns > add.start:
             took += f", was killed at {seconds(killed_ns)}"
         messages = self._record.journal.messages
-        if any(each.origin == add.member and each.dest in nodes for each in messages):
+        if any(message.origin == add.member and message.dest in nodes for message in messages):
             return f"{took}, and none of its messages to other nodes has that number"
         return f"{took}, and no message to another node contained it"
 
 
 def _path(carriers: Sequence[Message], node: str) -> list[Message]:
-    """The messages by which the element first came to a node."""
+    """Returns the chain of messages by which the value first came to a node."""
     path: list[Message] = []
     for _ in carriers:
         before_ns = path[0].sent_ns if path else None
-        came = next((each for each in carriers if each.dest == node and each.fate == ARRIVED), None)
-        if came is None or (before_ns is not None and came.sent_ns >= before_ns):
+        arrival = next(
+            (message for message in carriers if message.dest == node and message.fate == ARRIVED), None
+        )
+        if arrival is None or (before_ns is not None and arrival.sent_ns >= before_ns):
             break
-        path.insert(0, came)
-        node = came.origin
+        path.insert(0, arrival)
+        node = arrival.origin
     return path

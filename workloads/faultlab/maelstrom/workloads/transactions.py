@@ -1,4 +1,4 @@
-"""What the two workloads of transactions share: their load, the fit of replies, and the isolation check."""
+"""The load, the validation of replies and the isolation check of both transaction workloads."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -8,6 +8,7 @@ from typing import Any, ClassVar, Final
 import msgspec
 
 from faultlab.checker.isolation import LEVELS, check_isolation, draw, level_named
+from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.options import Options
 from faultlab.maelstrom.protocol import Reply
@@ -45,6 +46,10 @@ class Transactions(Workload):
         yield Request(self.rpcs[0], {"txn": steps}, steps, fit=partial(self._fit, steps))
 
     def _fit(self, asked: list[list[Any]], reply: Reply) -> Reply:
+        """Checks that a reply repeats the request's steps with the reads filled in.
+
+        Raises `ReplyMismatch`.
+        """
         if reply.outcome != "ok":
             return reply
         rule = "return the request's steps in their order, with the reads filled in"
@@ -71,23 +76,27 @@ class Transactions(Workload):
                 yield ISOLATED.unknown(f"{name}: {result.message}")
             else:
                 level = level_named(name)
-                proof = next(each for each in result.anomalies if level.includes(LEVELS[each.level]))
+                proof = next(anomaly for anomaly in result.anomalies if level.includes(LEVELS[anomaly.level]))
                 finding = ISOLATED.failed(f"{name} forbids {result.message}", *proof.transactions)
                 yield finding._replace(drawing=draw(proof))
 
 
 def _earned(record: Record, message: str) -> Finding:
-    """The weaker levels are met by a node that forgets every write, and by nodes that share none."""
-    writers = {
-        (key, value): operation
-        for operation in record.operations
-        for function, key, value in operation.value
-        if function != "r"
-    }
+    """Returns a pass if some transaction read another's write, and otherwise an undecided finding.
+
+    The weaker levels are also met by a node that forgets every write, and by nodes that share none.
+    """
+    writers: dict[tuple[int, Any], Operation] = {}
+    for operation in record.operations:
+        for function, key, value in operation.value:
+            if function != "r":
+                writers[key, value] = operation
     saw_another = False
     for operation in record.operations:
         for function, key, read in operation.result or ():
-            for value in (read if isinstance(read, list) else [read]) if function == "r" else ():
+            if function != "r":
+                continue
+            for value in read if isinstance(read, list) else [read]:
                 writer = writers.get((key, value), operation)
                 if writer.member != operation.member:
                     return ISOLATED.passed(message)

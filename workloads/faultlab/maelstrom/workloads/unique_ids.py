@@ -38,11 +38,11 @@ class UniqueIds(Workload):
         if not repeated:
             yield UNIQUE.passed(f"{counted(len(first), 'id')}, all different")
             return
-        one, other = repeated[0]
+        original, repeat = repeated[0]
         yield UNIQUE.failed(
-            f"{one.member} gave out {shown(one.result)} at {seconds(one.start, 3)}, and {other.member} "
-            f"again at {seconds(other.start, 3)}; {len(repeated):,} of {len(first) + len(repeated):,} ids "
-            "were repeats",
-            one,
-            other,
+            f"{original.member} gave out {shown(original.result)} at {seconds(original.start, 3)}, "
+            f"and {repeat.member} again at {seconds(repeat.start, 3)}; "
+            f"{len(repeated):,} of {len(first) + len(repeated):,} ids were repeats",
+            original,
+            repeat,
         )

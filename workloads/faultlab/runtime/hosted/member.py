@@ -56,7 +56,7 @@ _SLOW_LINKS = LinkTimes(connect_s=0.2, silence_s=1.0, check_s=0.05, welcome_s=2.
 
 
 class HostedMember(MemberShell):
-    """A member from its configuration: the client port's `Handler` and the admin port's `Observed`."""
+    """A member's process: the client port's `Handler` and the admin port's `ObservableMember`."""
 
     def __init__(self, system: HostedSystem, config: GroupConfig, member: str, listen: str) -> None:
         """Raises ConfigError, or MemberError when the data directory cannot be used."""
@@ -170,12 +170,14 @@ class HostedMember(MemberShell):
         del user
         command = self._system.commands[spec.name.upper()]
         if self._address.role not in command.roles:
-            asked = " or ".join(command.roles)
-            return error_line(f"ERR {spec.name.upper()} is for a {asked}: {self._address.name} is none")
+            accepting_roles = " or ".join(command.roles)
+            return error_line(
+                f"ERR {spec.name.upper()} is for a {accepting_roles}: {self._address.name} is none"
+            )
         return encode_request(args)
 
     def unwrap(self, spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[bytes]] | str:
-        """Returns the command unchanged: none wraps another here."""
+        """Returns the command unchanged, because hosted systems have no commands that wrap others."""
         return spec, args
 
     def prepare_transaction(self, *_: object) -> bytes | str:
@@ -193,7 +195,11 @@ class HostedMember(MemberShell):
     def info(self) -> dict[str, dict[str, object]]:
         """Returns this system's sections of INFO."""
         status = msgspec.to_builtins(self.status())
-        return {self._system.name.capitalize(): {k: v for k, v in status.items() if v is not None}}
+        return {
+            self._system.name.capitalize(): {
+                name: value for name, value in status.items() if value is not None
+            }
+        }
 
     # The admin port (runtime/admin.py).
 
@@ -233,7 +239,7 @@ class HostedMember(MemberShell):
 
 
 class _LoggedWatch(Watch):
-    """Also logs each event."""
+    """An event recorder that also logs each event and remembers the latest message."""
 
     latest = ""
 

@@ -22,7 +22,7 @@ from .system import HostedSystem
 from .watch import Watch
 
 MAX_CLIENTS = 1000
-"""Requests that the protocol has not answered, including those that have timed out."""
+"""The limit on requests that the protocol has not answered, including those that have timed out."""
 MAX_CALLS = 1000
 MAX_WAITING_MESSAGES = 16_384
 
@@ -43,7 +43,7 @@ class Host(NamedTuple):
     call: Callable[[Call, Callable[[CallResult], None]], None]
     """Starts a call to a server. Calls back later, or never."""
     on_moment: Callable[[str], None]
-    """Lets a fault strike at a named moment."""
+    """Lets a fault strike at a named failpoint."""
     on_broken: Callable[[BaseException], None]
     """Ends the member, because a step raised and left the protocol in an unknown state."""
 
@@ -63,7 +63,9 @@ class HostedNode:
         self._system, self._name, self._table = system, context.name, context.table
         self._protocol, self._storage, self._host, self._watch = protocol, storage, host, watch
         self._ack_before_sync = context.rule == "ackBeforeSync"
-        self._servers = {name for role in system.drivers for name in context.group[role]}
+        self._servers: set[str] = set()
+        for role in system.drivers:
+            self._servers.update(context.group[role])
         self._decode = msgspec.msgpack.Decoder(list[system.messages]).decode  # type: ignore[name-defined]
         self._encode = msgspec.msgpack.Encoder().encode
         self._clients: dict[str, Slot | None] = {}
@@ -99,7 +101,10 @@ class HostedNode:
         self._step([Request(client, self._name, name.decode(), tuple(args))])
 
     def received(self, peer: str, channel: int, payload: bytes) -> None:
-        """Takes a frame from `peer`; raises ProtocolError."""
+        """Passes the messages in a frame from `peer` to the protocol.
+
+        Raises ProtocolError for a bad frame.
+        """
         try:
             messages = self._decode(payload) if channel == FIRST_CHANNEL else None
         except msgspec.MsgspecError as error:
@@ -109,14 +114,14 @@ class HostedNode:
         self._step(messages)
 
     def ticks(self, count: int) -> None:
-        """Times out requests and calls, and ticks the protocol."""
+        """Times out overdue requests and calls, and ticks the protocol `count` times."""
         now_s = self._host.scheduler.time()
         while self._deadlines and self._deadlines[0][0] <= now_s:
-            _, late = self._deadlines.popleft()
-            if isinstance(late, Call):
-                self._returned(late.failed(TimeoutError()))
-            elif (slot := self._clients.get(late)) is not None:
-                self._clients[late] = None
+            _, overdue = self._deadlines.popleft()
+            if isinstance(overdue, Call):
+                self._returned(overdue.failed(TimeoutError()))
+            elif (slot := self._clients.get(overdue)) is not None:
+                self._clients[overdue] = None
                 slot.resolve(
                     f"-UNKNOWN no answer within {self._system.patience_s:g} s; ask again", None, None
                 )
@@ -139,11 +144,13 @@ class HostedNode:
         self._deadlines.append((self._host.scheduler.time() + self._system.patience_s, pending))
 
     def _returned(self, result: CallResult) -> None:
+        """Passes a call's result to the protocol, unless the call has already timed out or returned."""
         if result.number in self._calls:
             self._calls.remove(result.number)
             self._step([result])
 
     def _step(self, messages: Sequence[Message], ticks: int = 0) -> None:
+        """Feeds messages and ticks to the protocol and flushes its output. An exception ends the member."""
         if self._stopped:
             return
         try:
@@ -166,6 +173,10 @@ class HostedNode:
     # Output.
 
     def _enqueue(self, message: Message) -> None:
+        """Queues an outgoing message until the next flush.
+
+        If the queue is full, only replies and calls are kept.
+        """
         if isinstance(message, Moment) and message.name not in self._system.moments:
             raise ValueError(f"the moment {message.name!r} is not listed in HostedSystem.moments")
         if isinstance(message, Call) and message.to not in self._servers:
@@ -192,15 +203,16 @@ class HostedNode:
             self._release(messages, events)
             messages, events = [], []
 
-        def synced() -> None:
+        def on_synced() -> None:
             self.syncs += 1
             self._release(messages, events)
             self._syncing = False
             self._flush()
 
-        self._host.disk.run(lambda: self._storage.save(state, changes), synced)
+        self._host.disk.run(lambda: self._storage.save(state, changes), on_synced)
 
     def _release(self, messages: Sequence[Message], events: Sequence[Event]) -> None:
+        """Triggers failpoints, records the events and sends the messages, batched by peer."""
         for message in messages:
             if isinstance(message, Moment) and not self._stopped:
                 self._host.on_moment(message.name)

@@ -38,7 +38,7 @@ class Request(Message):
     """A command that a client sent to the client port."""
 
     command: str
-    """Its name in upper case."""
+    """The command's name in upper case."""
     args: tuple[bytes, ...]
     """Arbitrary bytes; the host has only checked their number."""
 
@@ -67,20 +67,25 @@ class Call(Message):
     command: Any
 
     def returned(self, result: Any) -> CallResult:
+        """Builds the result of this call for the case that it succeeded."""
         return CallResult(self.to, self.sender, self.number, result)
 
     def failed(self, error: Exception) -> CallResult:
+        """Builds the result of this call for the case that it failed."""
         return CallResult(self.to, self.sender, self.number, None, error)
 
 
 class Moment(Message):
-    """A notice to the host; see `ProtocolRole.moment`."""
+    """Notifies the host that the protocol has reached a failpoint. See `ProtocolRole.moment`."""
 
     name: str
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True):
-    """The protocol's part of a MemberEvent. Its term, role and leader become the member's status."""
+    """The fields of a MemberEvent that the protocol sets.
+
+    Its term, role and leader become the member's status.
+    """
 
     type: str
     message: str
@@ -201,7 +206,8 @@ class ProtocolRole(Generic[StateT]):
 
     def send(self, to: str | Iterable[str], kind: type[Message], *fields: object) -> None:
         """Sends a message to one or several recipients, which may include this member."""
-        self._messages += [kind(self.name, one, *fields) for one in ([to] if isinstance(to, str) else to)]
+        recipients = [to] if isinstance(to, str) else to
+        self._messages += [kind(self.name, recipient, *fields) for recipient in recipients]
 
     def call(self, server: str, command: Any) -> int:
         """Sends a command to a server. Exactly one CallResult with the returned number follows, unless this
@@ -211,7 +217,10 @@ class ProtocolRole(Generic[StateT]):
         return self.__calls
 
     def moment(self, name: str) -> None:
-        """Lets a fault with `when: NAME` strike once this step is durable, before its output is released."""
+        """Marks a failpoint.
+
+        A fault with `when: NAME` can strike once this step is durable, before its output is released.
+        """
         self._messages.append(Moment(self.name, self.name, name))
 
     def why_not_ready(self, reachable: Set[str]) -> str | None:
@@ -220,8 +229,10 @@ class ProtocolRole(Generic[StateT]):
         return None
 
     def emit(self, event: str, message: str, **fields: Any) -> None:
-        """Emits an Event whose message starts with this member's name; `fields` are its others, such as
-        `facts`."""
+        """Emits an Event whose message starts with this member's name.
+
+        `fields` are the Event's other fields, such as `facts`.
+        """
         self._events.append(Event(type=event, message=f"{self.name} {message}", **fields))
 
     def follow(self, leader: str, term: int) -> None:
@@ -232,8 +243,10 @@ class ProtocolRole(Generic[StateT]):
         """
         if leader != self.leader:
             self.leader = leader
-            does = "leads" if leader == self.name else f"follows {leader}"
-            self._emit_event("Follows", f"{does} in round {term}", term=term, leader=leader, weight="detail")
+            relation = "leads" if leader == self.name else f"follows {leader}"
+            self._emit_event(
+                "Follows", f"{relation} in round {term}", term=term, leader=leader, weight="detail"
+            )
 
     def tick(self) -> None:
         """Does nothing; protocols with timers override it."""

@@ -35,7 +35,9 @@ def check_config(system: HostedSystem, config: GroupConfig, member: str) -> Grou
 
 
 def _check_members(system: HostedSystem, config: GroupConfig, group: dict[str, tuple[str, ...]]) -> None:
-    """Each member needs a valid name and a known role, and each required role needs a member."""
+    """Raises ConfigError unless each member has a valid name and a known role, and each required role a
+    member.
+    """
     for peer in config.members:
         if "#" in peer.name or "/" in peer.name or not peer.name:
             raise ConfigError(f"members: {peer.name!r} is not a valid name; use neither '#' nor '/'")
@@ -48,7 +50,7 @@ def _check_members(system: HostedSystem, config: GroupConfig, group: dict[str, t
 
 
 def _check_rules(system: HostedSystem, config: GroupConfig, names: list[str]) -> None:
-    """The rules to break must exist, and so must the members that are to break them."""
+    """Raises ConfigError unless the rules to break exist, as well as the members that are to break them."""
     if config.break_rule is not None and config.break_rule not in system.rules:
         raise ConfigError(f"breakRule is {config.break_rule!r}; it must be one of {', '.join(system.rules)}")
     for name, rule in (config.member_rules or {}).items():
@@ -60,7 +62,7 @@ def _check_rules(system: HostedSystem, config: GroupConfig, names: list[str]) ->
 
 def members_by_role(system: HostedSystem, config: GroupConfig) -> dict[str, tuple[str, ...]]:
     """Returns the names of all members and servers by role."""
-    return {
-        role: tuple(peer.name for peer in config.members if peer.role == role)
-        for role in (*system.roles, *system.drivers)
-    }
+    group: dict[str, tuple[str, ...]] = {}
+    for role in (*system.roles, *system.drivers):
+        group[role] = tuple(peer.name for peer in config.members if peer.role == role)
+    return group

@@ -44,7 +44,7 @@ class Storage:
     """A shorter log is not compacted."""
 
     def __init__(self, files: FileSystem, directory: Path, system: HostedSystem, new_uuid: str) -> None:
-        """Recovers the directory, or creates it under `new_uuid`. Raises OSError and Damaged."""
+        """Recovers the directory, or creates it under `new_uuid`. Raises OSError or `DamagedDataError`."""
         self._files, self._directory, self._system = files, directory, system
         self._state_file, self._log = directory / "state.json", directory / "table.log"
         self._log_bytes = self._snapshot_bytes = 0
@@ -102,6 +102,7 @@ class Storage:
             self._write_snapshot()
 
     def _replay(self, data: bytes) -> None:
+        """Applies the log's records to the state and rows. Only a torn last record is tolerated."""
         key, value = get_args(self._system.table)
         schema = tuple[type(self.state) | None, dict[key, value | None]]  # type: ignore[misc,valid-type]
         decode = msgspec.msgpack.Decoder(schema).decode
@@ -112,8 +113,9 @@ class Storage:
             except msgspec.MsgspecError as error:
                 raise Damaged(self._log, error) from error
             offset += _HEADER.size + len(payload)
-        later = (found.start() for found in re.compile(_MAGIC).finditer(data, offset))
-        if offset == 0 or any(self._payload(data, start) for start in later):
+        later_magic_offsets = (match.start() for match in re.compile(_MAGIC).finditer(data, offset))
+        # An intact record behind a bad one means damage, not a torn write.
+        if offset == 0 or any(self._payload(data, start) for start in later_magic_offsets):
             raise Damaged(self._log, f"bad record at byte {offset}")
 
     def _apply(self, state: msgspec.Struct | None, changes: Mapping[Any, Any]) -> None:
@@ -140,7 +142,9 @@ class Storage:
         return _HEADER.pack(_MAGIC, len(payload), self._checksum(offset, payload)) + payload
 
     def _checksum(self, offset: int, payload: bytes) -> int:
-        """Covers the position too, so that a stored value cannot pass for a record."""
+        """Returns a CRC-32 that also covers the uuid and the offset, so that a stored value cannot pass for a
+        record.
+        """
         return zlib.crc32(payload, zlib.crc32(f"{self.uuid}/{offset}".encode()))
 
     def _write_state(self) -> None:
@@ -152,6 +156,7 @@ class Storage:
         self._log_bytes = self._snapshot_bytes = len(record)
 
     def _replace(self, path: Path, data: bytes) -> None:
+        """Replaces a file's content atomically and durably."""
         temporary = path.with_name(f"{path.name}.next")
         with closing(self._files.open(temporary, create=True)) as file:
             file.truncate(0)

@@ -35,18 +35,18 @@ class NoSettings(msgspec.Struct, frozen=True):
 
 
 class HostedSystem(NamedTuple):
-    """One system."""
+    """Everything that a host needs to know to run a protocol: its roles, messages, commands and settings."""
 
     name: str
     """The system's name in `faultlab-node` and `faultlab sim`."""
     roles: Mapping[str, Callable[[MemberContext, Any], Protocol]]
-    """For each role, a factory that builds a member from its context and its durable state."""
+    """A factory for each role, which builds a member from its context and its durable state."""
     first: msgspec.Struct
     """A member's initial durable state."""
     messages: Any
     """The union of all messages between members, for the decoder."""
     commands: Mapping[str, Command]
-    """By upper-case name."""
+    """The commands of the client port, by upper-case name."""
     needs: str | None = None
     """A member is ready only while it reaches a majority of this role. See also `why_not_ready`."""
     own_rules: tuple[str, ...] = ()
@@ -58,14 +58,16 @@ class HostedSystem(NamedTuple):
     table: Any = None
     """The type of `ProtocolRole.table`, such as `dict[bytes, Row]`; None if the protocol does not use it."""
     drivers: Mapping[str, Callable[[GroupMember], Driver]] = {}
-    """For each role that `ProtocolRole.call` can reach, what builds the driver for one of its servers."""
+    """A factory for each role that `ProtocolRole.call` can reach, which builds the driver for one server."""
     moments: tuple[str, ...] = ()
-    """The names that the protocol passes to `ProtocolRole.moment`."""
+    """The failpoints, which are the names that the protocol passes to `ProtocolRole.moment`."""
     patience_s: float = 3.0
     """The timeout of client requests and of calls."""
     slow_links: bool = False
-    """Connections between members tolerate round trips of up to 800 ms, and notice a partition later.
-    Otherwise a sudden round trip of 200 ms ends a connection, and from 500 ms on none can be made."""
+    """Whether connections between members tolerate round trips of up to 800 ms, and notice a partition later.
+
+    Otherwise a sudden round trip of 200 ms ends a connection, and from 500 ms on none can be made.
+    """
     lies: tuple[str, ...] = ()
     """The lies that a fault can order; the protocol reads the order from `MemberContext.lies`."""
     optional_roles: tuple[str, ...] = ()

@@ -11,7 +11,7 @@ log = logging.getLogger("faultlab.peers")
 _MAX_NONCES = 1024
 """The number of recent handshake nonces kept to detect replays. An older one fails as `key`."""
 _LOG_EVERY_S = 10.0
-"""A refusal for one reason is logged at most so often; the counters see all of them."""
+"""The minimum interval between logged refusals with the same reason. The counters include all refusals."""
 
 
 class PeerAuthenticator:
@@ -24,8 +24,11 @@ class PeerAuthenticator:
         on_learned: Callable[[str, str], None],
         time_s: Callable[[], float],
     ) -> None:
-        """`known`: the uuid of each id that was ever met; `on_learned(id, uuid)`: one was met now.
-        Grows by one entry for each id that ever was a member."""
+        """`known` maps each member id that was ever met to its uuid, and grows by one entry for each new id.
+
+        `on_learned(id, uuid)` is called when an id is met for the first time. `keyed` says whether the
+        cluster has a peer key.
+        """
         self.listed: frozenset[str] = frozenset()
         self.refusals: dict[RefusalReason, int] = dict.fromkeys(REFUSAL_REASONS, 0)
         self._keyed = keyed
@@ -43,8 +46,8 @@ class PeerAuthenticator:
         decides. Without one an unlisted id has to be one that was met before, or one that a leader has made
         (`name#N`), unless none is listed.
         """
-        may_be = self._keyed or not self.listed or "#" in hello.sender or hello.sender in self._known
-        if hello.sender not in self.listed and not may_be:
+        may_be_member = self._keyed or not self.listed or "#" in hello.sender or hello.sender in self._known
+        if hello.sender not in self.listed and not may_be_member:
             raise Refusal("sender", f"{hello.sender!r} is not a member of {hello.cluster!r}")
         if hello.nonce in self._nonces:
             raise Refusal("replayed", f"{hello.sender!r} replayed an earlier handshake")
@@ -53,7 +56,7 @@ class PeerAuthenticator:
         self._nonces[hello.nonce] = None
 
     def check_uuid(self, member: str, uuid: str) -> str | None:
-        """Why `uuid` is not that of `member`; None where it is, or may be."""
+        """Returns why `uuid` cannot belong to `member`, or None if it matches or the member is new."""
         known = self._known.get(member)
         if known is None or known == uuid:
             return None
@@ -69,7 +72,7 @@ class PeerAuthenticator:
             self._on_learned(member, uuid)
 
     def refused(self, error: ProtocolError, who: str) -> None:
-        """Counts and logs that `who` was turned away."""
+        """Counts that a peer was refused, and logs it unless the same reason was logged recently."""
         reason: RefusalReason = error.reason if isinstance(error, Refusal) else "malformed"
         self.refusals[reason] += 1
         now_s = self._time_s()

@@ -11,10 +11,12 @@ from typing import Any
 from .sockets import prepare_peer_socket
 
 ATTEMPT_TIMEOUT_S = 0.9
-"""Just before the kernel would repeat the SYN."""
+"""An attempt ends just before the kernel would repeat the SYN."""
 
 
 class Connector:
+    """Keeps the overlapping connection attempts to one peer."""
+
     def __init__(self) -> None:
         self._attempts: set[asyncio.Task[socket.socket | OSError | None]] = set()
 
@@ -38,16 +40,16 @@ class Connector:
         """Abandons all attempts."""
         while self._attempts:
             attempt = self._attempts.pop()
-            if not (attempt.cancel() or attempt.cancelled()) and isinstance(
-                made := attempt.result(), socket.socket
-            ):
-                made.close()
+            if attempt.cancel() or attempt.cancelled():
+                continue
+            if isinstance(result := attempt.result(), socket.socket):
+                result.close()
 
 
 async def _attempt(
     family: socket.AddressFamily, address: Any, timeout_s: float
 ) -> socket.socket | OSError | None:
-    """Returns None after the timeout."""
+    """Makes one attempt. Returns the connected socket, the error, or None after the timeout."""
     try:
         sock = socket.socket(family, socket.SOCK_STREAM)
         try:

@@ -27,14 +27,14 @@ _HEADER = struct.Struct("<IB")
 
 
 def frame(channel: int, payload: bytes) -> bytes:
-    """The wire form; `payload` has at most MAX_FRAME_BYTES."""
+    """Encodes a frame. Raises ValueError if `payload` is longer than MAX_FRAME_BYTES."""
     if len(payload) > MAX_FRAME_BYTES:
         raise ValueError(f"a frame of {len(payload)} bytes; at most {MAX_FRAME_BYTES} are allowed")
     return _HEADER.pack(len(payload), channel) + payload
 
 
 class FrameReader:
-    """Cuts a stream into frames. Holds at most one, and nothing of one whose length is over the bound."""
+    """Splits a stream into frames. Buffers at most one frame, and nothing of a frame that is too long."""
 
     def __init__(self, max_frame_bytes: int = MAX_FRAME_BYTES) -> None:
         self.max_frame_bytes = max_frame_bytes
@@ -46,17 +46,20 @@ class FrameReader:
 
     @property
     def held_bytes(self) -> int:
-        """Returns the buffered bytes of the incomplete frame."""
+        """The number of buffered bytes of the incomplete frame."""
         return len(self._header) + len(self._payload)
 
     def feed(self, data: bytes) -> list[tuple[int, bytes]]:
-        """The frames (channel, payload) that are complete now; raises ProtocolError for one too large."""
+        """Returns the (channel, payload) frames that `data` completes.
+
+        Raises ProtocolError if one is too large.
+        """
         frames: list[tuple[int, bytes]] = []
-        at, end = 0, len(data)
+        offset, end = 0, len(data)
         if self._missing:
-            at = min(self._missing, end)
-            self._payload += data[:at]
-            self._missing -= at
+            offset = min(self._missing, end)
+            self._payload += data[:offset]
+            self._missing -= offset
             if self._missing:
                 return frames
             frames.append((self._channel, bytes(self._payload)))
@@ -64,16 +67,16 @@ class FrameReader:
         elif self._header:
             data, self._header = self._header + data, b""
             end = len(data)
-        while end - at >= _HEADER.size:
-            length, channel = _HEADER.unpack_from(data, at)
+        while end - offset >= _HEADER.size:
+            length, channel = _HEADER.unpack_from(data, offset)
             if length > self.max_frame_bytes:
                 raise ProtocolError(f"a frame of {length} bytes; at most {self.max_frame_bytes} are allowed")
-            at += _HEADER.size
-            if length > end - at:
-                self._channel, self._missing = channel, length - (end - at)
-                self._payload += data[at:]
+            offset += _HEADER.size
+            if length > end - offset:
+                self._channel, self._missing = channel, length - (end - offset)
+                self._payload += data[offset:]
                 return frames
-            frames.append((channel, data[at : at + length]))
-            at += length
-        self._header = data[at:]
+            frames.append((channel, data[offset : offset + length]))
+            offset += length
+        self._header = data[offset:]
         return frames

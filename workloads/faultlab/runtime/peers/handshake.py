@@ -44,9 +44,10 @@ REFUSAL_REASONS: tuple[RefusalReason, ...] = (
     "malformed", "version", "cluster", "recipient", "sender", "reflected", "replayed", "key", "identity",
     "crowded", "timeout",
 )  # fmt: skip
-"""Garbage; another version; another cluster; meant for another member; not from a possible member; reflected;
-replayed; no proof of the key; a known id with another uuid; too many that had not shaken hands; a handshake
-that was not finished in time."""
+"""The reasons mean, in order: garbage; another version; another cluster; meant for another member; not from a
+possible member; reflected; replayed; no proof of the key; a known id with another uuid; too many unfinished
+handshakes; a handshake that was not finished in time.
+"""
 
 _Role = Literal["dialling", "answering", "refusing", "announcing"]
 
@@ -129,12 +130,16 @@ def _decode(kind: type[_T], payload: bytes) -> _T:
 
 
 def encode_hello(hello: Hello) -> bytes:
-    """HELLO as a frame."""
+    """Encodes a HELLO frame."""
     return frame(HELLO, msgspec.msgpack.encode(hello))
 
 
 def prove(key: bytes | None, role: _Role, hello: Hello, nonce: bytes, uuid: str, message: str = "") -> bytes:
-    """The proof of `role` in the handshake begun by `hello` and answered with `nonce` and `uuid`."""
+    """Returns the HMAC proof of `role` in the handshake begun by `hello` and answered with `nonce` and
+    `uuid`.
+
+    The proof is empty if there is no key.
+    """
     if key is None:
         return b""
     transcript = msgspec.msgpack.encode(("faultlab peers", role, hello, nonce, uuid, message))
@@ -145,7 +150,7 @@ class Dialling:
     """The dialling side of one handshake: `hello()`, then `received` for each frame until `done`."""
 
     def __init__(self, own: Identity, to: str, check_uuid: Callable[[str, str], str | None]) -> None:
-        """`check_uuid(id, uuid)`: why that uuid is not that of the id; None where it may be."""
+        """`check_uuid(id, uuid)` returns why the uuid cannot belong to that id, or None if it can."""
         self._own = own
         self._check_uuid = check_uuid
         self._hello = Hello(
@@ -173,7 +178,7 @@ class Dialling:
         return self._challenge.language if self._challenge is not None else 0
 
     def hello(self) -> bytes:
-        """The first frame."""
+        """Returns the HELLO frame that opens the handshake."""
         return encode_hello(self._hello)
 
     def received(self, channel: int, payload: bytes) -> bytes | None:
@@ -190,6 +195,7 @@ class Dialling:
         raise Refusal("malformed", f"unexpected frame on channel {channel}; only the dialling side sends")
 
     def _challenged(self, challenge: Challenge) -> bytes:
+        """Verifies the peer's challenge and returns this side's PROOF frame. Raises Refusal."""
         own, hello = self._own, self._hello
         if len(challenge.nonce) != NONCE_BYTES:
             raise Refusal("malformed", f"a nonce of {len(challenge.nonce)} bytes; {NONCE_BYTES} are expected")
@@ -209,6 +215,7 @@ class Dialling:
         return frame(PROOF, prove(own.key, "dialling", hello, challenge.nonce, challenge.uuid))
 
     def _identity_refused(self, refusal: _IdentityRefusal, challenge: Challenge) -> None:
+        """Raises IdentityRefused if the refusal is authentic, and Refusal otherwise."""
         key = self._own.key
         expected = prove(key, "refusing", self._hello, challenge.nonce, challenge.uuid, refusal.message)
         if key is not None and not hmac.compare_digest(expected, refusal.proof):
@@ -225,7 +232,7 @@ class Answering:
         check_sender: Callable[[Hello], None],
         check_uuid: Callable[[str, str], str | None],
     ) -> None:
-        """`check_sender(hello)` raises Refusal to reject a peer; `check_uuid` is as in Dialling."""
+        """`check_sender(hello)` raises Refusal to reject a peer. For `check_uuid`, see the dialling side."""
         self._own = own
         self._check_sender = check_sender
         self._check_uuid = check_uuid
@@ -252,6 +259,7 @@ class Answering:
         return frame(REFUSED, message.encode("utf-8", "replace")[:_MAX_REASON_BYTES])
 
     def _greeted(self, hello: Hello) -> bytes:
+        """Checks the peer's HELLO and returns the CHALLENGE frame. Raises Refusal."""
         own = self._own
         if hello.version != PROTOCOL_VERSION:
             raise Refusal(
@@ -273,6 +281,7 @@ class Answering:
         return frame(CHALLENGE, msgspec.msgpack.encode(challenge))
 
     def _proved(self, hello: Hello, proof: bytes) -> bytes:
+        """Verifies the peer's proof and uuid, and returns the WELCOME frame. Raises Refusal."""
         own = self._own
         expected = prove(own.key, "dialling", hello, self._nonce, own.uuid)
         if own.key is not None and not hmac.compare_digest(expected, proof):

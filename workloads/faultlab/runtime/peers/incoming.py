@@ -22,24 +22,24 @@ class Reception(Protocol):
         ...
 
     def admitted(self, connection: "Incoming", hello: Hello) -> None:
-        """The handshake is done."""
+        """Called when the handshake has succeeded."""
         ...
 
     def deliver(self, peer: str, channel: int, payload: bytes) -> None:
-        """A frame of a peer that has shaken hands; raises ProtocolError."""
+        """Handles a frame from an authenticated peer. Raises ProtocolError for a bad frame."""
         ...
 
     def refused(self, error: ProtocolError, who: str) -> None:
-        """The connection is being closed for what the other side sent, or did not send."""
+        """Called when the connection is closed for what the other side sent or failed to send."""
         ...
 
     def left(self, connection: "Incoming", by_peer: bool) -> None:
-        """The connection has ended; `by_peer`: its other end closed or reset it."""
+        """Called when the connection has ended. `by_peer` says whether the other side closed or reset it."""
         ...
 
 
 class Incoming(asyncio.Protocol):
-    """Shakes hands, then delivers frames."""
+    """A connection from a peer, which performs the handshake and then delivers frames."""
 
     def __init__(self, reception: Reception) -> None:
         self._reception = reception
@@ -92,7 +92,7 @@ class Incoming(asyncio.Protocol):
             self._transport.abort()
 
     def who(self) -> str:
-        """The peer's id, or a stranger's address."""
+        """Returns the peer's id, or its address if the handshake has not finished."""
         if self.peer is not None:
             return self.peer
         name = self._transport.get_extra_info("peername") if self._transport is not None else None
@@ -100,7 +100,7 @@ class Incoming(asyncio.Protocol):
 
     def _greet(self, channel: int, payload: bytes) -> None:
         assert self._answering is not None and self._transport is not None  # noqa: PT018
-        answer = self._answering.received(channel, payload)
+        reply = self._answering.received(channel, payload)
         hello = self._answering.peer
         if hello is not None:
             self.peer = hello.sender
@@ -108,7 +108,7 @@ class Incoming(asyncio.Protocol):
             if self._deadline is not None:
                 self._deadline.cancel()
             self._reception.admitted(self, hello)
-        self._transport.write(answer)
+        self._transport.write(reply)
 
     def _refuse(self, error: ProtocolError) -> None:
         self._reception.refused(error, self.who())

@@ -9,7 +9,10 @@ MAX_KEY_BYTES = 4096
 
 
 def read_key(path: Path) -> bytes:
-    """The key in `path`, every byte of it; raises ConfigError."""
+    """Returns the file's whole content as the key.
+
+    Raises ConfigError if it is unreadable or of a bad size.
+    """
     try:
         with path.open("rb") as file:
             key = file.read(MAX_KEY_BYTES + 1)

@@ -1,13 +1,13 @@
 """One outgoing connection to one peer, dialled again whenever it is lost or falls silent.
 
-A partition drops packets and says nothing, and TCP then waits longer and longer before it tries again:
-after a cut of ten seconds an old connection may stay mute for several more. So a connection on which
-nothing was acknowledged for `silence_s` plus two round trips is dropped and dialled anew (see `connector`).
-A link that suddenly gets much slower therefore reconnects once, and then knows its new round trip.
+A partition drops packets silently, and TCP then waits longer and longer before it retransmits: after a cut of
+ten seconds an old connection may stay mute for several more. So a connection on which nothing was
+acknowledged for `silence_s` plus two round trips is dropped and dialled anew (see `connector`). A link that
+suddenly gets much slower therefore reconnects once, and then knows its new round trip.
 
-What cannot be sent is dropped, not kept: protocols tolerate loss, and what is stale only delays
-what is new. Droppable frames give way to newer ones; `send_request` refuses instead, so that the caller
-can say that nothing happened.
+Frames that cannot be sent are dropped, because protocols tolerate loss and stale frames only delay new ones.
+Droppable frames give way to newer ones. `send_request` refuses instead, so that the caller can say that
+nothing happened.
 """
 
 import asyncio
@@ -35,7 +35,7 @@ log = logging.getLogger("faultlab.peers")
 MAX_QUEUED_BYTES = 32 * 1024 * 1024
 """The limit for droppable frames (the oldest is dropped) and for requests (the newest is refused)."""
 MAX_BUFFERED_BYTES = 4 * 1024 * 1024
-"""Written but not yet taken by the kernel, beyond which even urgent frames are dropped."""
+"""The limit on bytes that the kernel has not taken yet. Beyond it even urgent frames are dropped."""
 _HIGH_WATER_BYTES = 256 * 1024
 WELCOME_TIMEOUT_S = 1.0
 _RESOLVE_TIMEOUT_S = 1.0
@@ -50,9 +50,9 @@ class LinkTimes(msgspec.Struct, frozen=True):
     """How quickly a link gives up and tries again, in seconds."""
 
     connect_s: float
-    """Without an answer from the peer's kernel for so long, a further attempt is started."""
+    """How long to wait for the peer's kernel to answer before starting a further attempt."""
     silence_s: float
-    """In flight and unacknowledged for so long: the connection is dropped."""
+    """How long data may stay unacknowledged before the connection is dropped."""
     check_s: float
     """The interval between checks."""
     retry_min_s: float = 0.02
@@ -75,24 +75,24 @@ class LinkCallbacks(Protocol):
     """The callbacks from a link to its owner."""
 
     def dialling(self, peer: str) -> Dialling:
-        """A new handshake."""
+        """Returns the handshake for a new connection to `peer`."""
         ...
 
     def refused(self, error: ProtocolError, who: str) -> None:
-        """The handshake failed, for the fault of either side."""
+        """Called when the handshake failed, whichever side caused it."""
         ...
 
     def up(self, peer: str, uuid: str, language: int) -> None:
-        """The peer has proved itself under `uuid`, and this side is welcome."""
+        """Called when the handshake succeeded. `language` is the command version that the peer announced."""
         ...
 
     def down(self, peer: str) -> None:
-        """Reports that the link is down; messages already sent may be lost."""
+        """Called when the link goes down. Messages that were already sent may be lost."""
         ...
 
 
 class PeerLink:
-    """Sends frames to one peer while it can."""
+    """Keeps a connection to one peer, and sends frames while the connection is up."""
 
     def __init__(
         self,
@@ -133,11 +133,11 @@ class PeerLink:
 
     @property
     def address(self) -> tuple[str, int]:
-        """Host and port that are dialled."""
+        """The host and port that are dialled."""
         return self._address
 
     def move(self, address: tuple[str, int]) -> None:
-        """Dials another address from now on; a connection to the one before is dropped."""
+        """Dials another address from now on, and drops a connection to the previous address."""
         if address != self._address:
             self._address = address
             self._resolved = []
@@ -149,14 +149,17 @@ class PeerLink:
         self._task = asyncio.get_running_loop().create_task(self._run(), name=f"link to {self.peer}")
 
     async def stop(self) -> None:
-        """Closes for good."""
+        """Closes the connection and stops reconnecting."""
         if self._task is not None:
             self._task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
 
     def send_urgent(self, channel: int, payload: bytes) -> None:
-        """Sends ahead of everything that waits; dropped when there is no connection or it is choked."""
+        """Sends ahead of all queued frames.
+
+        Drops the frame if there is no connection or its buffer is full.
+        """
         transport = self._open()
         if transport is None or transport.get_write_buffer_size() > MAX_BUFFERED_BYTES:
             self.dropped_frames += 1
@@ -164,7 +167,7 @@ class PeerLink:
             transport.write(self._frame(channel, payload))
 
     def send_bulk(self, channel: int, payload: bytes) -> None:
-        """Sends in order behind other bulk; over the bound the oldest waiting is dropped."""
+        """Sends in order behind other bulk frames. If the queue is full, its oldest frames are dropped."""
         transport = self._open()
         if transport is None:
             self.dropped_frames += 1
@@ -200,7 +203,7 @@ class PeerLink:
             self._connection.drop_if_silent(now_s, self._times.silence_s)
 
     def writable(self, writable: bool) -> None:
-        """The socket's buffer has filled up or emptied."""
+        """Records whether the socket's buffer has room, and if so writes queued frames, requests first."""
         self._writable = writable
         while self._writable and (transport := self._open()) and (self._requests or self._droppable):
             if self._requests:
@@ -212,13 +215,16 @@ class PeerLink:
             transport.write(data)
 
     def _frame_with_clocks(self, channel: int, payload: bytes) -> bytes:
-        """Two frames in one piece, so that they are queued or dropped together."""
+        """Encodes a CLOCKS frame and the frame together, so that both are queued or dropped as one."""
         assert self._clocks is not None
         return frame(CLOCKS, encode_clocks(self._clocks.tick())) + frame(channel, payload)
 
     def _open(self) -> asyncio.Transport | None:
-        """Returns the connection to write to, if it is open. A connection that was just dropped is held until
-        the loop's next turns, and uvloop raises RuntimeError at a write to it."""
+        """Returns the transport to write to, or None if it is not open.
+
+        A connection that was just dropped remains for a few iterations of the loop, and uvloop raises
+        RuntimeError at a write to it.
+        """
         transport = self._transport
         return None if transport is None or transport.is_closing() else transport
 
@@ -247,8 +253,8 @@ class PeerLink:
 
     async def _connect(self, connector: Connector) -> "_Connection":
         loop = asyncio.get_running_loop()
-        places = await self._resolve()
-        family, address = places[self._turn % len(places)]
+        addresses = await self._resolve()
+        family, address = addresses[self._turn % len(addresses)]
         try:
             sock = await connector.connect(family, address, self._times.connect_s)
         except OSError:
@@ -275,9 +281,10 @@ class PeerLink:
         return connection
 
     async def _resolve(self) -> list[_Place]:
-        """Looks the name up each second, as a restarted pod has a new address; else the last answer serves.
+        """Resolves the peer's name at most once a second, because a restarted pod has a new address.
 
-        A name may have an address in each family, and the peer may listen on one of them only.
+        If a lookup fails, the last result is used. A name may have an address in each family, and the peer
+        may listen on only one of them.
         """
         loop = asyncio.get_running_loop()
         if self._resolved and loop.time() - self._resolved_at_s < _RESOLVED_FOR_S:
@@ -286,12 +293,12 @@ class PeerLink:
         host, port = self._address
         try:
             async with asyncio.timeout(_RESOLVE_TIMEOUT_S):
-                found = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+                address_infos = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
         except (OSError, TimeoutError):
             if not self._resolved:
                 raise
         else:
-            self._resolved = [(family, address) for family, _, _, _, address in found]
+            self._resolved = [(family, address) for family, _, _, _, address in address_infos]
         return self._resolved
 
     async def _hold(self, connection: "_Connection") -> None:
@@ -317,10 +324,10 @@ class PeerLink:
 
     def _complain(self, error: Exception) -> None:
         """Logs why dialling fails, once for each reason."""
-        complaint = str(error) or type(error).__name__
-        if complaint != self._complaint:
-            self._complaint = complaint
-            log.info("cannot reach %s at %s: %s", self.peer, host_port(*self._address), complaint)
+        reason = str(error) or type(error).__name__
+        if reason != self._complaint:
+            self._complaint = reason
+            log.info("cannot reach %s at %s: %s", self.peer, host_port(*self._address), reason)
 
 
 class _Connection(asyncio.Protocol):
@@ -355,9 +362,9 @@ class _Connection(asyncio.Protocol):
             return
         try:
             for channel, payload in self._reader.feed(data):
-                answer = self.dialling.received(channel, payload)
-                if answer is not None:
-                    self.transport.write(answer)
+                reply = self.dialling.received(channel, payload)
+                if reply is not None:
+                    self.transport.write(reply)
                 elif not self.welcome.done():
                     self.welcome.set_result(None)
         except ProtocolError as error:

@@ -14,9 +14,10 @@ _NOT_MEASURED = 2**32 - 1
 
 
 def prepare_peer_socket(sock: socket.socket) -> None:
-    """No delay, little unsent in the kernel (a heartbeat queues behind all of it), early give-up.
+    """Tunes a socket for low latency and for giving up early on a dead peer.
 
-    Options that a kernel does not know are left out: they only make recovery quicker.
+    It keeps little unsent data in the kernel, because a heartbeat queues behind all of it. Options that a
+    kernel does not know are left out: they only make recovery quicker.
     """
     for level, option, value in (
         (socket.IPPROTO_TCP, socket.TCP_NODELAY, 1),
@@ -45,7 +46,10 @@ class SilenceDetector:
         self._waiting_since: float | None = None
 
     def silent_for(self, now_s: float) -> float:
-        """Seconds; 0 when nothing is in flight. Call it regularly: it sees only what is so then."""
+        """Returns for how many seconds data has been in flight unacknowledged, or 0 if none is in flight.
+
+        Call it regularly, because it only sees the state at the time of each call.
+        """
         try:
             info = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO_BYTES)
         except (OSError, AttributeError):

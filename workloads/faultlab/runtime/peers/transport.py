@@ -29,8 +29,10 @@ log = logging.getLogger("faultlab.peers")
 MAX_STRANGERS = 64
 """The limit on connections still in their handshake. The oldest is dropped, since real peers are quick."""
 MAX_UNLISTED_PEERS = 16
-"""Links to peers that are not listed but have proved themselves; messages of further ones are received but
-not answered."""
+"""The limit on links to authenticated peers that are not listed.
+
+Messages of further such peers are received but not answered.
+"""
 
 FrameHandler = Callable[[str, int, bytes], None]
 """(peer, channel, payload). Raises ProtocolError for what no correct peer sends."""
@@ -41,11 +43,11 @@ def _ignore(*_: object) -> None:
 
 
 class PeerTransport:
-    """Frames to and from the peers of one cluster, by id.
+    """Sends frames to the peers of one cluster and receives theirs, by peer id.
 
-    `links` is the same dict for ever: a link to each listed peer (`update_peers`), and to each unlisted peer
-    that has completed a handshake, such as a member that joined or left while this one was behind (thesis,
-    4.1). Its link lives as long as its own connection to this member.
+    `links` is always the same dict. It has a link to each listed peer (`update_peers`), and to each unlisted
+    peer that has completed a handshake, such as a member that joined or left while this one was behind
+    (thesis, 4.1). The link to an unlisted peer lives as long as that peer's own connection to this member.
     """
 
     def __init__(
@@ -71,21 +73,26 @@ class PeerTransport:
         on_language: Callable[[str, int], None] = _ignore,
         clocks: LogicalClocks | None = None,
     ) -> None:
-        """`peers`: host and port of each other member; `address`: where they reach this one.
+        """`peers` gives the host and port of each other member, and `address` is where they reach this one.
 
-        `on_up`, `on_down`: of the link to that peer. `on_incoming_lost(peer)`: its connection to this member
-        was closed or reset from its end, and no newer one has replaced it: its process is gone, most likely.
-        `on_refused_identity(message)`: a peer that has proved itself knows this member under another uuid.
-        `on_learned(peer, uuid)`: to be kept, and given back as `known` after a restart.
-        `check_uuid(peer, uuid)` replaces the rule that an id keeps its first uuid; it returns why to refuse.
-        `language` is announced to peers; `on_language(peer, language)` reports theirs at each handshake.
-        `clocks` travel with every frame to and from peers that keep clocks too.
+        - `on_up(peer)` and `on_down(peer)` report the state of the link to that peer.
+        - `on_incoming_lost(peer)` reports that the peer closed or reset its connection to this member, and
+          that no newer one has replaced it. Most likely its process is gone.
+        - `on_refused_identity(message)` reports that an authenticated peer knows this member under another
+          uuid.
+        - `on_learned(peer, uuid)` reports a uuid that should be stored, and passed as `known` after a
+          restart.
+        - `check_uuid(peer, uuid)` replaces the rule that an id keeps its first uuid. It returns why to
+          refuse.
+        - `language` is announced to peers, and `on_language(peer, language)` reports theirs at each
+          handshake.
+        - `clocks` travel with every frame to and from peers that keep clocks too.
         """
         loop = asyncio.get_running_loop()
         self._identity = Identity(cluster, member, uuid, key, address, language, clocks is not None)
         self._clocks = clocks
         self._carried: dict[str, Carried] = {}
-        """By peer: the clocks of the frame that comes next."""
+        """The clocks that belong to each peer's next frame."""
         self._on_language = on_language
         self._authenticator = PeerAuthenticator(key is not None, known or {}, on_learned, loop.time)
         self._check_uuid = check_uuid or self._authenticator.check_uuid
@@ -131,7 +138,7 @@ class PeerTransport:
         self._check_links(loop)
 
     async def stop(self) -> None:
-        """Closes everything."""
+        """Closes the port and all connections."""
         self._running = False
         if self._next_check is not None:
             self._next_check.cancel()
@@ -179,7 +186,7 @@ class PeerTransport:
         elif not isinstance(error, RefusedByPeer):  # the peer counts those
             self._authenticator.refused(error, who)
 
-    # Reception: the callbacks of incoming connections.
+    # IncomingHandler: the callbacks of incoming connections.
 
     def arrived(self, connection: Incoming) -> Answering:
         """Starts the handshake of an incoming connection."""
@@ -196,11 +203,11 @@ class PeerTransport:
         peer = hello.sender
         self._authenticator.learn(peer, hello.uuid)
         self._strangers.pop(connection, None)
-        before = self._incoming.get(peer)
+        previous = self._incoming.get(peer)
         self._incoming[peer] = connection
         self._carried.pop(peer, None)
-        if before is not None:
-            before.abort()
+        if previous is not None:
+            previous.abort()
         if peer not in self.links and hello.address is not None:
             if len(self.links) - len(self._authenticator.listed) < MAX_UNLISTED_PEERS:
                 self._add_link(peer, hello.address)

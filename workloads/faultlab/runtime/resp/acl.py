@@ -68,26 +68,31 @@ class Permissions:
 
     def __init__(self, user: User) -> None:
         self.name = user.name
-        self.readable = tuple(r.prefix.encode() for r in user.rules if r.access in ("read", "all"))
-        self._writable = tuple(r.prefix.encode() for r in user.rules if r.access in ("write", "all"))
+        self.readable = tuple(rule.prefix.encode() for rule in user.rules if rule.access in ("read", "all"))
+        self._writable = tuple(rule.prefix.encode() for rule in user.rules if rule.access in ("write", "all"))
 
     def allow(self, spec: CommandSpec, args: list[bytes]) -> bool:
-        """Whether all keys of a command may be touched as it touches them; its arity has been checked."""
+        """Returns whether the user has the access that a command needs to each of its keys.
+
+        The command's arity must have been checked.
+        """
         if not spec.first_key:
             return True
         keys = spec.keys_in(args)
         reads = spec.kind is Kind.READ or not spec.changes
-        needed = [self.readable if reads else self._writable]
+        required = self.readable if reads else self._writable
+        if not all(key.startswith(required) for key in keys):
+            return False
         if spec.kind is Kind.WRITE and spec.reveals_value(args):
-            needed.append(self.readable)
-        return all(key.startswith(prefixes) for prefixes in needed for key in keys)
+            return all(key.startswith(self.readable) for key in keys)
+        return True
 
 
 class AccessControl:
     """The users of one file, which is read again at a login after it has changed."""
 
     def __init__(self, path: Path, time_s: Callable[[], float] = time.monotonic) -> None:
-        """Raises ConfigError."""
+        """Reads the users from `path`. Raises ConfigError."""
         self._path = path
         self._time_s = time_s
         self._checked_at_s = time_s()
@@ -95,15 +100,17 @@ class AccessControl:
         self._users = _read(path)
         self.failed_logins = 0
         self.denied = 0
-        """Commands refused for want of a login or of a rule."""
+        """The number of commands refused for lack of a login or of a rule."""
 
     def login(self, name: bytes, password: bytes) -> Permissions | None:
         """Returns the user's permissions; counts a failure and returns None for wrong credentials."""
         self._reload_if_due()
         user = self._users.get(name.decode("utf-8", "replace"))
         digest = hashlib.sha256(password).hexdigest()
-        right = hmac.compare_digest(digest, user.password_sha256 if user is not None else "0" * len(digest))
-        if user is None or not right:
+        password_matches = hmac.compare_digest(
+            digest, user.password_sha256 if user is not None else "0" * len(digest)
+        )
+        if user is None or not password_matches:
             self.failed_logins += 1
             return None
         return Permissions(user)
@@ -111,7 +118,10 @@ class AccessControl:
     def problem(
         self, user: Permissions | None, spec: CommandSpec, args: list[bytes], unwrap: Unwrap
     ) -> str | None:
-        """The error line for what `user` may not do; None where it may. `unwrap` as in Handler."""
+        """Returns an error line if `user` may not run the command, or else None.
+
+        `unwrap` is `Handler.unwrap`.
+        """
         if user is None:
             if spec.name in _BEFORE_LOGIN:
                 return None
@@ -128,10 +138,10 @@ class AccessControl:
         if now_s < self._checked_at_s + _RELOAD_INTERVAL_S:
             return
         self._checked_at_s = now_s
-        seen = _fingerprint(self._path)
-        if seen == self._seen:
+        fingerprint = _fingerprint(self._path)
+        if fingerprint == self._seen:
             return
-        self._seen = seen
+        self._seen = fingerprint
         try:
             self._users = _read(self._path)
         except ConfigError as error:
@@ -139,11 +149,12 @@ class AccessControl:
 
 
 def _fingerprint(path: Path) -> tuple[int, int, int] | None:
+    """Returns a file's inode, modification time and size, or None if they cannot be read."""
     try:
-        found = path.stat()
+        stat = path.stat()
     except OSError:
         return None
-    return found.st_ino, found.st_mtime_ns, found.st_size
+    return stat.st_ino, stat.st_mtime_ns, stat.st_size
 
 
 def _read(path: Path) -> dict[str, User]:

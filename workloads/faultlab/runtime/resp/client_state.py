@@ -24,19 +24,19 @@ class ClientState:
         """Restores the settings of a new connection."""
         self.resp3 = False
         self.meta = False
-        """Each reply comes with the member and the term that answered (`CLIENT META ON`)."""
+        """Whether each reply comes with the member and the term that answered (`CLIENT META ON`)."""
         self.name = b""
         self.library = b""
         self.library_version = b""
         self.user: Permissions | None = None
         """The logged-in user, if a login is required."""
         self.transaction: Transaction | None = None
-        """Between MULTI and EXEC."""
+        """The open transaction, between MULTI and EXEC."""
         self.watches: list[tuple[bytes, int]] = []
-        """Keys that the next transaction watches, with what WATCH was answered for them."""
+        """The keys that the next transaction watches, each with the system's result for its WATCH."""
 
     def describe(self) -> str:
-        """One line, as `CLIENT INFO` gives it: the fields that clients look for, and what is known here."""
+        """Returns the line of `CLIENT INFO`, with constants for the fields that are not tracked here."""
         age_s = int(time.monotonic() - self.began_s)
         return (
             f"id={self.id} addr={self.peer} laddr={self.local} fd=-1 name={_shown(self.name)} age={age_s}"

@@ -1,6 +1,6 @@
 """One client connection: dispatches pipelined requests and replies in order.
 
-Requests are dispatched on arrival, so that one turn of the loop forms one batch. Only requests of the same
+Requests are dispatched on arrival, so that one loop iteration forms one batch. Only requests of the same
 kind overlap: reads wait for earlier writes and vice versa, which preserves Redis' pipeline semantics. The
 socket is not read at MAX_IN_FLIGHT requests or MAX_IN_FLIGHT_BYTES, or while the client does not read its
 replies. As in Redis, a client with more than MAX_OUTPUT_BYTES of pending replies is disconnected.
@@ -34,15 +34,20 @@ from .transaction import (
 )
 
 MAX_IN_FLIGHT = {Kind.LOCAL: 1, Kind.READ: 64, Kind.WRITE: 1024}
-"""Fewer reads, whose replies may be long."""
+"""The limit on a connection's requests in flight, by kind. Reads get fewer, as their replies may be long."""
 MAX_IN_FLIGHT_BYTES = 8 * 1024 * 1024
 MAX_OUTPUT_BYTES = 64 * 1024 * 1024
 _FLUSH_BYTES = 256 * 1024
-"""Replies that are written at once and not at the end of the turn, so that the socket can push back."""
+"""More pending output than this is written at once, without waiting for the next iteration of the loop, so
+that the socket can push back.
+"""
 MAX_REQUEST_BYTES_BEFORE_LOGIN = 64 * 1024
-"""The maximum size of one request, where a login is needed."""
+"""The maximum size of one request from a client that still has to log in."""
 _MAX_WRITTEN_KEYS = 16_384
-"""Beyond it a pipeline of writes that may overtake each other is drained before it continues."""
+"""The limit on tracked keys.
+
+Beyond it a pipeline of writes that may overtake each other is drained before it continues.
+"""
 _READ_AHEAD_BYTES = 64 * 1024
 """A stalled connection buffers this much before its socket is no longer read."""
 
@@ -102,7 +107,7 @@ class RespConnection(asyncio.Protocol):
         self._max_slots = MAX_IN_FLIGHT[Kind.LOCAL]
         self._waiting: tuple[CommandSpec, list[bytes]] | None = None
         self._written: set[int] = set()
-        """Hashes of the keys of `may_overtake` writes since the last moment when nothing was in flight."""
+        """Hashes of the keys of `may_overtake` writes since the last time that nothing was in flight."""
         self._read_ahead = 0
         self._until_timed = 1 + server.connections % ONE_IN
         """Requests until the next timing sample; staggered, because connections often run in lockstep."""
@@ -113,7 +118,7 @@ class RespConnection(asyncio.Protocol):
         """Whether a complete request is waiting to be dispatched."""
         self._closing = False
         self._refused = False
-        """Invalid input has arrived: everything after it is ignored."""
+        """Whether invalid input has arrived. Everything after it is ignored."""
         self._eof = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -131,7 +136,7 @@ class RespConnection(asyncio.Protocol):
         self._forget_watches(self.client.watches)
 
     def eof_received(self) -> bool:
-        """The client has half-closed, but may still read: it gets the replies that it waits for."""
+        """Keeps a half-closed connection open while replies are pending, since the client may still read."""
         self._eof = True
         return bool(self._slots)
 
@@ -153,7 +158,7 @@ class RespConnection(asyncio.Protocol):
             self._transport.pause_reading()
 
     def resolved(self, slot: ReplySlot, result: Result, member: str | None, term: int | None) -> None:
-        """A slot's answer has come."""
+        """Encodes the result of a slot, and sends it once the earlier replies are complete."""
         if self._closing:
             return
         client = self.client
@@ -166,7 +171,9 @@ class RespConnection(asyncio.Protocol):
         self._answer(slot, reply)
 
     def _answer(self, slot: ReplySlot, reply: bytes) -> None:
-        """Puts a reply in its place and sends what is complete from the front."""
+        """Stores a reply in its slot, and queues for sending the complete replies at the front of the
+        pipeline.
+        """
         slot.reply = reply
         slots = self._slots
         flush_is_due = bool(self._out)
@@ -196,7 +203,7 @@ class RespConnection(asyncio.Protocol):
             transport.close()
 
     def close(self) -> None:
-        """Closes after what was written."""
+        """Writes the replies that are ready, and closes the connection."""
         self._closing = True
         self.flush()
 
@@ -219,7 +226,10 @@ class RespConnection(asyncio.Protocol):
                 self._transport.resume_reading()
 
     def _dispatch_ready(self) -> bool:
-        """True when every complete request was started, False when one has to wait."""
+        """Starts requests in order.
+
+        Returns True if all complete ones were started, and False if one has to wait.
+        """
         while not self._closing:
             if (
                 not self._writable
@@ -247,7 +257,7 @@ class RespConnection(asyncio.Protocol):
         return True
 
     def _reserve(self, keys: list[bytes]) -> bool:
-        """Notes the keys of a write; False if it must wait for earlier writes to them."""
+        """Records the keys of a write. Returns False if the write must wait for earlier writes."""
         written = self._written
         if not self._slots:
             written.clear()
@@ -257,11 +267,15 @@ class RespConnection(asyncio.Protocol):
         return True
 
     def _find(self, args: list[bytes]) -> CommandSpec | None:
-        """The command that a request names; answers with an error and gives None if it is no good."""
+        """Returns the command that a request names.
+
+        If the command is unknown, has the wrong arity or is forbidden, replies with an error and returns
+        None.
+        """
         spec = self._commands.get(args[0]) or self._commands.get(args[0].upper())
         if spec is None:
-            shown = args[0][:64].decode("utf-8", "replace")
-            self._fail(f"ERR unknown command '{shown}'; COMMAND lists what this member knows", len(args[0]))
+            name = args[0][:64].decode("utf-8", "replace")
+            self._fail(f"ERR unknown command '{name}'; COMMAND lists what this member knows", len(args[0]))
         elif not spec.admits(len(args)):
             self._fail(f"ERR wrong number of arguments for '{spec.name.lower()}' command", 0)
             return None
@@ -274,10 +288,13 @@ class RespConnection(asyncio.Protocol):
 
     def _bound_requests(self) -> None:
         """Sets the request size limit, which is lower before login."""
-        stranger = self._access is not None and self.client.user is None
-        self._parser.max_request_bytes = MAX_REQUEST_BYTES_BEFORE_LOGIN if stranger else MAX_REQUEST_BYTES
+        needs_login = self._access is not None and self.client.user is None
+        self._parser.max_request_bytes = MAX_REQUEST_BYTES_BEFORE_LOGIN if needs_login else MAX_REQUEST_BYTES
 
     def _start(self, spec: CommandSpec, args: list[bytes]) -> None:
+        """Starts one request: queues it in the open transaction, answers it locally, or submits it to the
+        handler.
+        """
         if spec.kind is not self._kind:
             self._kind = spec.kind
             self._max_slots = MAX_IN_FLIGHT[spec.kind]
@@ -295,8 +312,8 @@ class RespConnection(asyncio.Protocol):
         if isinstance(command, str):
             self._open_slot(0).resolve(command, None, None)
         elif spec.name == "WATCH":
-            place = WatchSlot(self._open_slot(len(command)), args[1:], self.client.watches)
-            self._handler.submit(spec.kind, command, place)
+            watch_slot = WatchSlot(self._open_slot(len(command)), args[1:], self.client.watches)
+            self._handler.submit(spec.kind, command, watch_slot)
         else:
             slot: Slot = self._open_slot(len(command))
             if (shape := self._shape(spec, args)) is not None:
@@ -317,7 +334,7 @@ class RespConnection(asyncio.Protocol):
         return None if isinstance(carried, str) else shape_of(*carried)
 
     def _queue(self, transaction: Transaction, spec: CommandSpec, args: list[bytes]) -> bool:
-        """A command that comes between MULTI and EXEC; False for one that is to be answered at once."""
+        """Handles a command between MULTI and EXEC. Returns False if it has to run at once instead."""
         if spec.kind is not Kind.LOCAL:
             carried = self._handler.unwrap(spec, args)
             if not isinstance(carried, str) and carried[0].name == "EXEC":
@@ -343,7 +360,7 @@ class RespConnection(asyncio.Protocol):
         return True
 
     def _execute(self, transaction: Transaction, spec: CommandSpec, args: list[bytes]) -> None:
-        """Sends what was queued."""
+        """Submits the queued commands as one request, or replies with an error if any was refused."""
         client = self.client
         watches, client.watches, client.transaction = client.watches, [], None
         command: bytes | str = EXEC_ABORT
@@ -383,6 +400,10 @@ class RespConnection(asyncio.Protocol):
         self._answer(self._open_slot(0), reply)
 
     def _open_slot(self, cost: int) -> ReplySlot:
+        """Appends a slot for the next reply.
+
+        `cost` is the bytes that count as in flight until the reply is sent.
+        """
         slot = ReplySlot(self, cost)
         self._slots.append(slot)
         self._in_flight_bytes += cost
@@ -398,7 +419,7 @@ class RespConnection(asyncio.Protocol):
 
 
 def _address(found: object) -> str:
-    """HOST:PORT of one end of a socket."""
+    """Returns HOST:PORT for one end of a socket, or "" if it has no such address."""
     match found:
         case (str(host), int(port), *_):
             return host_port(host, port)

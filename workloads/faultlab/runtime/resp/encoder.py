@@ -1,4 +1,4 @@
-"""Results to bytes, in RESP2 or RESP3."""
+"""Encodes results as bytes, in RESP2 or RESP3."""
 
 from decimal import Decimal
 from math import isinf
@@ -23,7 +23,7 @@ def error_line(message: str) -> str:
 
 
 def is_result(value: object, depth: int = 8) -> bool:
-    """Whether something that another process sent is a `Result` that `encode` can be given."""
+    """Returns whether a value from another process is a valid `Result`, nested at most `depth` deep."""
     kind = type(value)
     if kind is bytes or value is None:
         return True
@@ -34,14 +34,16 @@ def is_result(value: object, depth: int = 8) -> bool:
     if isinstance(value, str):
         return value[:1] in ("+", "-") and "\r" not in value and "\n" not in value
     if depth and isinstance(value, list):
-        return all(is_result(item, depth - 1) for item in value)
+        return all(is_result(element, depth - 1) for element in value)
     if depth and isinstance(value, dict):
-        return all(type(key) in (str, bytes) and is_result(item, depth - 1) for key, item in value.items())
+        return all(
+            type(key) in (str, bytes) and is_result(element, depth - 1) for key, element in value.items()
+        )
     return False
 
 
 def encode(result: Result, resp3: bool) -> bytes:
-    """The wire form. A map is flattened to an array in RESP2."""
+    """Encodes a result for the wire. A map is flattened to an array in RESP2."""
     if result == "+OK":
         return b"+OK\r\n"
     if isinstance(result, bytes):
@@ -54,11 +56,11 @@ def encode(result: Result, resp3: bool) -> bytes:
         return b":%d\r\n" % result
     if isinstance(result, list):
         # Most are long lists of texts: a call for each would take twice the time.
-        items = [
-            b"$%d\r\n%b\r\n" % (len(item), item) if type(item) is bytes else encode(item, resp3)
-            for item in result
+        elements = [
+            b"$%d\r\n%b\r\n" % (len(element), element) if type(element) is bytes else encode(element, resp3)
+            for element in result
         ]
-        return b"*%d\r\n%b" % (len(result), b"".join(items))
+        return b"*%d\r\n%b" % (len(result), b"".join(elements))
     if isinstance(result, float):
         text = _score(result)
         return b",%b\r\n" % text if resp3 else b"$%d\r\n%b\r\n" % (len(text), text)
@@ -81,7 +83,7 @@ def _encode_map(result: "dict[bytes | str, Result]", resp3: bool) -> bytes:
 
 
 def _score(value: float) -> bytes:
-    """The shortest digits that mean the number, in the notation that Redis 8 chooses for them."""
+    """Formats a score with the shortest exact digits, in the notation that Redis 8 chooses."""
     if isinf(value):
         return repr(value).encode()
     if abs(value) <= 2**62 and value == int(value):

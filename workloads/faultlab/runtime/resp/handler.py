@@ -45,32 +45,37 @@ class CommandSpec(msgspec.Struct, frozen=True):
     shape: Shape | None = None
     """Set where an empty or null result does not show the reply's type (shapes.py)."""
     may_overtake: bool = False
-    """The handler may apply it before a write that was submitted earlier, so the connection holds it back
-    while one of its own writes to the same key is in flight."""
+    """Whether the handler may apply this write before one that was submitted earlier.
+
+    If so, the connection delays it while one of its own writes to the same key is in flight.
+    """
 
     def keys_in(self, args: list[bytes]) -> list[bytes]:
-        """The keys among a request's arguments."""
+        """Returns the keys among a request's arguments."""
         if not self.first_key:
             return []
         last = self.last_key if self.last_key >= 0 else len(args) + self.last_key
         return args[self.first_key : last + 1 : self.step]
 
     def reveals_value(self, args: list[bytes]) -> bool:
-        """Whether the reply to these arguments reveals the value that was there."""
+        """Returns whether the reply to these arguments reveals the previous value."""
         if isinstance(self.reveals, bytes):
             return self.reveals in [arg.upper() for arg in args[3:]]
         return self.reveals
 
     def admits(self, count: int) -> bool:
-        """Whether `count` arguments, the name among them, are right."""
+        """Returns whether the command takes `count` arguments, including its name."""
         return count == self.arity if self.arity >= 0 else count >= -self.arity
 
 
 class Slot(Protocol):
-    """The place of one reply in its connection's order."""
+    """The position of one reply in its connection's order of replies."""
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Answers, exactly once. `member` and `term`: who proposed or served it as leader, if known."""
+        """Delivers the result, and must be called exactly once.
+
+        `member` and `term` identify the leader that proposed or served the request, if known.
+        """
         ...
 
 
@@ -78,16 +83,21 @@ class Handler(Protocol):
     """The system behind the port. Called on the loop; must not block."""
 
     commands: Mapping[str, CommandSpec]
-    """By upper-case name; all are READ or WRITE."""
+    """The system's commands by upper-case name. All are of kind READ or WRITE."""
 
     def prepare(self, spec: CommandSpec, args: list[bytes], user: str) -> bytes | str:
-        """Checks a request whose arity is right: its encoding for `submit`, or an error line. `user` is the
-        name of who has logged in on this connection; "" where nobody needs to."""
+        """Validates a request whose arity is right, and returns its encoding for `submit` or an error line.
+
+        `user` is the name of the logged-in user, or "" if no login is required.
+        """
         ...
 
     def unwrap(self, spec: CommandSpec, args: list[bytes]) -> "tuple[CommandSpec, list[bytes]] | str":
-        """The command, with its own arguments, whose keys a request touches: itself, or the one that it
-        carries. An error line where it carries none that `prepare` would take."""
+        """Returns the command and arguments that decide which keys a request touches.
+
+        That is the request itself, or the command that it carries. Returns an error line if `prepare` would
+        refuse the carried command.
+        """
         ...
 
     def prepare_transaction(
@@ -112,7 +122,7 @@ class Handler(Protocol):
         ...
 
     def info(self) -> dict[str, dict[str, object]]:
-        """The sections of INFO that the system knows."""
+        """Returns the system's sections of INFO."""
         ...
 
 
@@ -121,5 +131,5 @@ class PerConnection(Protocol):
     """A handler that keeps state for each client."""
 
     def for_connection(self) -> Handler:
-        """The handler of a new connection."""
+        """Returns the handler for a new connection."""
         ...

@@ -23,8 +23,11 @@ _BROWSERS = frozenset((b"POST", b"HOST:"))
 
 
 def split_words(line: bytes) -> list[bytes]:
-    """The words of a line; raises ProtocolError where a quote is not closed, or closed inside a word, and for
-    HTTP: a web page could have a browser write here, and its header lines would be commands."""
+    """Splits a line into words. Raises ProtocolError if a quote is unclosed or is closed inside a word.
+
+    HTTP raises ProtocolError too: a web page could make a browser write to this port, and its header lines
+    would be run as commands.
+    """
     words = line.split() if b'"' not in line and b"'" not in line else _split_quoted(line.strip())
     if words and (words[0].upper() in _BROWSERS or (len(words) == 3 and words[2].startswith(b"HTTP/"))):
         raise ProtocolError("this is HTTP; the port speaks the Redis protocol")
@@ -33,9 +36,9 @@ def split_words(line: bytes) -> list[bytes]:
 
 def _split_quoted(line: bytes) -> list[bytes]:
     words = []
-    at = 0
-    while at < len(line):
-        word = _WORD.match(line, at)
+    offset = 0
+    while offset < len(line):
+        word = _WORD.match(line, offset)
         if word is None:
             raise ProtocolError("unbalanced quotes in request")
         plain, double, single = word.groups()
@@ -44,7 +47,7 @@ def _split_quoted(line: bytes) -> list[bytes]:
         elif single is not None:
             plain += single.replace(rb"\'", b"'")
         words.append(plain)
-        at = word.end()
+        offset = word.end()
     return words
 
 

@@ -61,7 +61,7 @@ def _multi(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Resu
 
 
 def _abort(client: ClientState, _server: ServerInfo, _args: list[bytes]) -> Result:
-    """EXEC, unless the system has its own."""
+    """Handles EXEC for a system without transactions, by discarding the transaction."""
     if client.transaction is None:
         return error_line("ERR EXEC without MULTI")
     client.transaction = None
@@ -123,27 +123,27 @@ def _hello(client: ClientState, server: ServerInfo, args: list[bytes]) -> Result
         if args[1] not in (b"2", b"3"):
             return error_line("NOPROTO unsupported protocol version; this member speaks 2 and 3")
         resp3 = args[1] == b"3"
-        at = 2
-        while at < len(args):
-            option = args[at].upper()
-            if option == b"AUTH" and at + 2 < len(args):
-                login = args[at + 1], args[at + 2]
-                at += 3
-            elif option == b"SETNAME" and at + 1 < len(args):
-                name = args[at + 1]
-                at += 2
+        index = 2
+        while index < len(args):
+            option = args[index].upper()
+            if option == b"AUTH" and index + 2 < len(args):
+                login = args[index + 1], args[index + 2]
+                index += 3
+            elif option == b"SETNAME" and index + 1 < len(args):
+                name = args[index + 1]
+                index += 2
             else:
-                shown = option[:32].decode("utf-8", "replace")
+                option_text = option[:32].decode("utf-8", "replace")
                 return error_line(
-                    f"ERR Syntax error in HELLO option '{shown}';"
+                    f"ERR Syntax error in HELLO option '{option_text}';"
                     " AUTH USER PASSWORD and SETNAME NAME are known"
                 )
     if (problem := _name_problem(name)) is not None:
         return problem
     if login is not None:
-        wrong = _log_in(client, server, *login)
-        if wrong is not None:
-            return wrong
+        login_error = _log_in(client, server, *login)
+        if login_error is not None:
+            return login_error
     elif server.access is not None and client.user is None:
         return _HELLO_NO_AUTH
     client.resp3, client.name = resp3, name
@@ -166,6 +166,7 @@ _HELLO_NO_AUTH = error_line(
 
 
 def _name_problem(name: bytes) -> str | None:
+    """Returns an error line if a client's name is too long or has unprintable characters, or else None."""
     if len(name) > _MAX_NAME_BYTES or any(byte < 33 or byte > 126 for byte in name):
         return error_line(
             f"ERR names are at most {_MAX_NAME_BYTES} printable ASCII characters without spaces"
@@ -179,9 +180,9 @@ def _client(client: ClientState, _server: ServerInfo, args: list[bytes]) -> Resu
     if run is not None:
         return run(client, args)
     known = sorted({name.decode() for name, _ in _CLIENT})
-    shown = subcommand[:32].decode("utf-8", "replace")
+    subcommand_text = subcommand[:32].decode("utf-8", "replace")
     return error_line(
-        f"ERR unknown subcommand or wrong number of arguments for 'CLIENT {shown}';"
+        f"ERR unknown subcommand or wrong number of arguments for 'CLIENT {subcommand_text}';"
         f" known here: {', '.join(known)}"
     )
 
@@ -215,7 +216,7 @@ def _client_meta(client: ClientState, args: list[bytes]) -> Result:
 
 
 def _client_hint(_state: ClientState, args: list[bytes]) -> Result:
-    """NO-EVICT and NO-TOUCH: nothing is ever evicted here, so there is nothing to switch."""
+    """Accepts NO-EVICT and NO-TOUCH without effect, because nothing is ever evicted here."""
     if args[2].upper() not in (b"ON", b"OFF"):
         return error_line("ERR syntax error: ON or OFF is expected")
     return "+OK"
@@ -231,6 +232,7 @@ _CLIENT: dict[tuple[bytes, int], Callable[[ClientState, list[bytes]], Result]] =
     (b"NO-TOUCH", 3): _client_hint,
     (b"SETINFO", 4): _client_setinfo,
 }
+"""The handlers of CLIENT, by subcommand and number of arguments."""
 
 
 def _command(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
@@ -259,7 +261,7 @@ def _command(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Resu
 
 
 def _entry(spec: CommandSpec) -> Result:
-    """One command as Redis 7 describes it."""
+    """Describes one command in the format of Redis 7's COMMAND."""
     flags: list[Result] = [f"+{flag}" for flag in spec.flags]
     categories: list[Result] = [f"+@{flag}" for flag in spec.flags]
     return [
@@ -277,11 +279,15 @@ def _entry(spec: CommandSpec) -> Result:
 
 
 def _info(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Result:
-    wanted = {arg.decode("latin-1").lower() for arg in args[1:]} - {"all", "default", "everything"}
+    requested_sections = {arg.decode("latin-1").lower() for arg in args[1:]} - {
+        "all",
+        "default",
+        "everything",
+    }
     sections = {**server.info(), **server.handler.info()}
     lines: list[str] = []
     for title, fields in sections.items():
-        if not wanted or title.lower() in wanted:
+        if not requested_sections or title.lower() in requested_sections:
             lines += [f"# {title}", *(f"{key}:{value}" for key, value in fields.items()), ""]
     return "\r\n".join(lines).encode()
 
@@ -304,11 +310,11 @@ def _config(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Resul
         )
     settings = {**_SETTINGS, "maxclients": b"%d" % server.max_connections}
     patterns = [arg.decode("utf-8", "replace").lower() for arg in args[2:]]
-    return {
-        name: value
-        for name, value in sorted(settings.items())
-        if any(fnmatchcase(name, pattern) for pattern in patterns)
-    }
+
+    def is_requested(name: str) -> bool:
+        return any(fnmatchcase(name, pattern) for pattern in patterns)
+
+    return {name: value for name, value in sorted(settings.items()) if is_requested(name)}
 
 
 def _local(name: str, arity: int, summary: str, *flags: str) -> CommandSpec:

@@ -4,10 +4,10 @@ A request is an array of bulk strings or, where it begins with anything but `*`,
 line, as people and scripts type them (`inline`). The form is detected at each request's first byte, so
 nothing depends on how the stream was cut.
 
-hiredis parses replies, not requests: it knows no inline commands, and does not tell where an item ended. The
-usual chunk holds whole requests whose arguments have no line ends in them. It is split at its line ends at
-once, and each request is one check of the declared lengths, or a whole pipeline is (`_take_alike`).
-`_next_exactly` takes the rest, byte by byte.
+hiredis is not used: it parses replies, knows no inline commands, and does not report where an item ended. The
+usual chunk contains whole requests whose arguments have no line ends in them. Such a chunk is split at its
+line ends at once, and the declared lengths are checked in one comparison for each request, or for a whole
+pipeline (`_take_uniform_requests`). `_parse_slowly` handles all other input.
 """
 
 import re
@@ -38,12 +38,14 @@ _header_of = _HEADERS.get
 
 _EMPTY_LINES = re.compile(rb"\s*\n")
 _NO_INLINE = frozenset(b"$+-:%~>|") | (frozenset(range(32)) - frozenset(b"\t\n\v\f\r"))
-"""These bytes begin a reply, the middle of a request, or TLS: the sender is out of step, and what follows
-must not be run as commands."""
+"""The bytes that begin a reply, the middle of a request, or TLS.
+
+Their sender is out of step, and what follows must not be run as commands.
+"""
 
 
 class RequestParser:
-    """One connection's incoming bytes. `feed`, then `next` until it returns None."""
+    """Parses one connection's incoming bytes. Call `feed`, and then `next` until it returns None."""
 
     def __init__(self, max_request_bytes: int = MAX_REQUEST_BYTES) -> None:
         self.max_request_bytes = max_request_bytes
@@ -75,24 +77,24 @@ class RequestParser:
         return lines + len(self._buffer) - self._at + len(self._more) + self._taken_bytes
 
     def feed(self, data: bytes) -> None:
-        """Takes in a chunk."""
+        """Adds received bytes to the input."""
         if self._lines or self._buffer or self._missing or self._more or len(data) > self.max_request_bytes:
             self._more += data
         else:
             self._split(data)
 
     def next(self) -> list[bytes] | None:
-        """The next complete request, None if there is none; raises ProtocolError for garbage, every time."""
+        """Returns the next complete request, or None. After garbage, every call raises ProtocolError."""
         for request in self._alike:
             return request
         lines = self._lines
         if lines:
-            at = self._line
-            count = _COUNTS.get(lines[at])
+            index = self._line
+            count = _COUNTS.get(lines[index])
             if count is not None:
-                end = at + 1 + 2 * count
+                end = index + 1 + 2 * count
                 if end < len(lines):
-                    arguments, headers = lines[at + 2 : end : 2], lines[at + 1 : end : 2]
+                    arguments, headers = lines[index + 2 : end : 2], lines[index + 1 : end : 2]
                     if headers == [*map(_header_of, map(len, arguments))] or headers == [
                         b"$%d" % len(argument) for argument in arguments
                     ]:
@@ -100,10 +102,10 @@ class RequestParser:
                         return arguments
             self._lines = []
             self._at = 0
-            if at == len(lines) - 1:
-                self._buffer = lines[at]
+            if index == len(lines) - 1:
+                self._buffer = lines[index]
             else:
-                self._buffer = _END.join(lines[at:])
+                self._buffer = _END.join(lines[index:])
             self._may_split = False
         if not self._buffer and not self._more:
             return None
@@ -118,24 +120,28 @@ class RequestParser:
         self._line = 0
 
     def _take_alike(self, lines: list[bytes]) -> list[bytes]:
-        """Takes the requests that have as many arguments as the first and returns the rest; returns
-        everything if other requests are among them. Column by column it costs half of what it does one by
-        one."""
+        """Takes a pipeline of requests that all have the same number of arguments, and returns the remaining
+        lines.
+
+        Returns all lines if the requests differ. Checking column by column costs half as much as request by
+        request.
+        """
         step = 1 + 2 * _COUNTS.get(lines[0], len(lines))
         requests = (len(lines) - 1) // step
         end = requests * step
         if requests < _PIPELINE or lines[:end:step] != [lines[0]] * requests:
             return lines
         columns = []
-        for at in range(1, step, 2):
-            arguments = lines[at + 1 : end : step]
-            if lines[at:end:step] != [*map(_header_of, map(len, arguments))]:
+        for column in range(1, step, 2):
+            arguments = lines[column + 1 : end : step]
+            if lines[column:end:step] != [*map(_header_of, map(len, arguments))]:
                 return lines
             columns.append(arguments)
         self._alike = map(list, zip(*columns, strict=True))
         return lines[end:]
 
     def _next_exactly(self) -> list[bytes] | None:
+        """Parses the next request header by header, for input that the fast path cannot handle."""
         while self._take_up():
             if self._missing:
                 if self._read_arguments():
@@ -154,29 +160,34 @@ class RequestParser:
         return None
 
     def _take_up(self) -> bool:
-        """Whether there is enough to go on with."""
-        left = len(self._buffer) - self._at
-        if self._more and left + len(self._more) >= self._needed:
+        """Moves newly received bytes into the buffer, and returns whether there are enough to continue
+        parsing.
+        """
+        remaining = len(self._buffer) - self._at
+        if self._more and remaining + len(self._more) >= self._needed:
             self._buffer = self._buffer[self._at :] + self._more
             self._at = 0
             self._more.clear()
             self._may_split = True
-            left = len(self._buffer)
-        if left >= self._needed:
+            remaining = len(self._buffer)
+        if remaining >= self._needed:
             self._needed = 1
             return True
-        if not left:
+        if not remaining:
             self._buffer, self._at = b"", 0
         return False
 
     def _read_number(self, what: str) -> int | None:
-        """The integer behind the type byte at `_at`; None while it is not complete."""
+        """Reads the integer after the type byte at the current offset.
+
+        Returns None while it is incomplete.
+        """
         end = self._buffer.find(_END, self._at, self._at + _MAX_HEADER_BYTES)
         if end < 0:
-            left = len(self._buffer) - self._at
-            if left >= _MAX_HEADER_BYTES:
+            remaining = len(self._buffer) - self._at
+            if remaining >= _MAX_HEADER_BYTES:
                 raise ProtocolError(f"invalid {what} length: a number and a line end are expected")
-            self._needed = left + 1
+            self._needed = remaining + 1
             return None
         text = self._buffer[self._at + 1 : end]
         digits = text.removeprefix(b"-")
@@ -187,7 +198,7 @@ class RequestParser:
         return int(text)
 
     def _read_count(self) -> None:
-        """The header of an array; one without elements is passed over."""
+        """Reads the header of an array. An array without elements is skipped."""
         count = self._read_number("multibulk")
         if count is None:
             return
@@ -214,7 +225,7 @@ class RequestParser:
         return True
 
     def _read_header(self) -> bool:
-        """The header of an argument; whether it has come."""
+        """Reads the header of an argument, and returns whether it was complete."""
         kind = self._buffer[self._at : self._at + 1]
         if not kind:
             return False
@@ -233,28 +244,31 @@ class RequestParser:
         return True
 
     def _read_inline(self) -> list[bytes]:
-        """The words of an inline command; none where its line is empty, or not complete."""
-        at = self._at
-        if empty := _EMPTY_LINES.match(self._buffer, at):
+        """Reads an inline command and returns its words.
+
+        The list is empty if the line is empty or incomplete.
+        """
+        start = self._at
+        if empty := _EMPTY_LINES.match(self._buffer, start):
             self._at = empty.end()
             return []
-        first = self._buffer[at : at + 1]
+        first = self._buffer[start : start + 1]
         if first[0] in _NO_INLINE:
             raise ProtocolError(
                 f"expected '*', got {_shown(first)}; send an array of bulk strings with its number of"
                 " elements, or an inline command"
             )
-        end = self._buffer.find(b"\n", at, at + MAX_INLINE_BYTES + 2)
+        end = self._buffer.find(b"\n", start, start + MAX_INLINE_BYTES + 2)
         if end < 0:
-            left = len(self._buffer) - at
-            if left > MAX_INLINE_BYTES:
+            remaining = len(self._buffer) - start
+            if remaining > MAX_INLINE_BYTES:
                 raise ProtocolError(f"too big inline request: inline command over {MAX_INLINE_BYTES} bytes")
-            self._needed = left + 1
+            self._needed = remaining + 1
             return []
         self._at = end + 1
-        return split_words(self._buffer[at:end])
+        return split_words(self._buffer[start:end])
 
 
 def _shown(byte: bytes) -> str:
-    """A byte as an error shows it."""
+    """Formats a byte for an error message."""
     return f"'{byte.decode()}'" if 32 <= byte[0] < 127 else f"byte 0x{byte[0]:02x}"

@@ -12,7 +12,7 @@ from ..durations import Durations
 from ..errors import ListenError
 from .acl import AccessControl
 from .connection import RespConnection
-from .handler import Handler, Kind
+from .handler import CommandSpec, Handler, Kind
 
 MAX_CONNECTIONS = 1000
 """Further connections get an error and are closed."""
@@ -38,16 +38,18 @@ class RespServer:
         """`access` holds the access rules; None allows everything."""
         self.handler = handler
         self.access = access
-        commands = {**LOCAL_COMMANDS, **handler.commands}.items()
-        self.commands = {word.encode(): spec for name, spec in commands for word in (name, name.lower())}
-        """By the word as clients send it, upper or lower case."""
+        self.commands: dict[bytes, CommandSpec] = {}
+        """The commands by their name as clients send it, in upper and in lower case."""
+        for name, spec in {**LOCAL_COMMANDS, **handler.commands}.items():
+            self.commands[name.encode()] = spec
+            self.commands[name.lower().encode()] = spec
         self.software = software
         self.version = version
         self.max_connections = max_connections
         self._connections: set[RespConnection] = set()
         self._dirty: list[RespConnection] = []
         self.durations = {Kind.READ: Durations(), Kind.WRITE: Durations()}
-        """How long clients waited, of those requests that `timing` times."""
+        """The latencies of the requests that were sampled (see `timing`)."""
         self._last_id = 0
         self._server: asyncio.Server | None = None
         self._port = 0
@@ -59,7 +61,7 @@ class RespServer:
         return len(self._connections)
 
     async def start(self, host: str, port: int) -> None:
-        """Listens; raises ListenError."""
+        """Starts listening. Raises ListenError if the port cannot be opened."""
         loop = asyncio.get_running_loop()
         try:
             self._server = await loop.create_server(
@@ -92,13 +94,13 @@ class RespServer:
         self._connections.discard(connection)
 
     def flush_soon(self, connection: RespConnection) -> None:
-        """Flushes at the loop's next turn, together with all others that have replies by then."""
+        """Flushes a connection in the loop's next iteration, together with all others that have replies."""
         if not self._dirty:
             asyncio.get_running_loop().call_soon(self._flush)
         self._dirty.append(connection)
 
     def info(self) -> dict[str, dict[str, object]]:
-        """The sections of INFO that do not depend on the system."""
+        """Returns the sections of INFO that do not depend on the system."""
         uptime_s = int(time.monotonic() - self._began_s)
         return {
             "Server": {

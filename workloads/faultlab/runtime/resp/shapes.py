@@ -13,12 +13,12 @@ _EMPTY_SET = "~0"
 
 
 def shape_of(spec: CommandSpec, args: list[bytes]) -> Shape | None:
-    """The shape of the reply to this request; None if the result can be encoded as it is."""
+    """Returns the shape of the reply to this request, or None if the result can be encoded as it is."""
     return None if spec.shape == "arrayIfCount" and len(args) == 2 else spec.shape
 
 
 def shaped(result: Result, shape: Shape | None, resp3: bool) -> Result:
-    """The result with the type that Redis gives it."""
+    """Converts an empty or null result to the type that Redis would reply with."""
     if shape == "arrayIfCount":
         return NULL_ARRAY if result is None and not resp3 else result
     if shape is None or result not in ([], {}):

@@ -1,10 +1,9 @@
 """A connection's transaction state: MULTI, EXEC, DISCARD, WATCH and UNWATCH.
 
-Between MULTI and EXEC commands are checked and queued, and nothing of them goes anywhere. EXEC, or a command
-that carries it, sends all of them as one request, whose answer holds theirs. A command that was refused while
-it was queued makes EXEC refuse the whole (`-EXECABORT`). WATCH is a request of its own; what the system
-answers is kept for EXEC, which is answered with null, and nothing happened, where somebody has changed a
-watched key since.
+Between MULTI and EXEC, commands are only checked and queued. EXEC, or a command that carries it, sends all of
+them as one request, whose reply contains their replies. If a command was refused while it was queued, EXEC
+refuses the whole transaction (`-EXECABORT`). WATCH is a request of its own, and the system's result is kept
+for EXEC. If a watched key has changed since, EXEC has no effect and replies with null.
 
 A system without transactions accepts MULTI too, and refuses everything up to EXEC. Clients send a whole
 transaction before they read a reply, so refusing only MULTI would run its commands one by one.
@@ -43,10 +42,10 @@ class Transaction:
         """The prepared commands."""
         self._shapes: list[Shape | None] = []
         self._answers: list[Local | None] = []
-        """In order: None for one of `commands`."""
+        """One entry for each queued command, in order: the local command, or None for one of `commands`."""
         self._bytes = 0
         self.broken = False
-        """Something was refused while it was queued."""
+        """Whether a command was refused while it was queued."""
 
     def add(self, command: bytes | Local, shape: Shape | None = None) -> Result:
         """Queues a command; returns the reply."""
@@ -66,8 +65,8 @@ class Transaction:
         """Builds EXEC's reply by interleaving the system's replies with the local ones."""
         if not isinstance(result, list):
             return result
-        answers = (shaped(answer, shape, resp3) for answer, shape in zip(result, self._shapes, strict=False))
-        return [next(answers) if local is None else local() for local in self._answers]
+        replies = (shaped(reply, shape, resp3) for reply, shape in zip(result, self._shapes, strict=False))
+        return [next(replies) if local is None else local() for local in self._answers]
 
 
 class _Client(Protocol):
@@ -88,10 +87,10 @@ class ExecSlot:
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Merges the system's replies with the local ones and answers EXEC."""
-        answer = self._transaction.merge(result, self._client.resp3)
-        if answer is None and not self._client.resp3:
-            answer = NULL_ARRAY
-        self._slot.resolve(answer, member, term)
+        reply = self._transaction.merge(result, self._client.resp3)
+        if reply is None and not self._client.resp3:
+            reply = NULL_ARRAY
+        self._slot.resolve(reply, member, term)
 
 
 class WatchSlot:

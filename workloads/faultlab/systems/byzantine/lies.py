@@ -26,7 +26,7 @@ _WITHHELD_TICKS: Final = 400
 
 
 class Member(Witness):
-    """Honest, unless a fault or the settings say otherwise."""
+    """A member that is honest, unless a fault or the settings make it lie."""
 
     def __init__(self, context: MemberContext, durable: DurableState) -> None:
         liars = context.settings.liars_among(context.group["member"])
@@ -63,7 +63,10 @@ class Member(Witness):
         self._update_lie()
         state, messages, events = super().ready()
         if self._lie is not None:
-            messages = [told for message in messages for told in self._tamper(self._lie, message)]
+            tampered: list[Message] = []
+            for honest in messages:
+                tampered += self._tamper(self._lie, honest)
+            messages = tampered
         while self._withheld and self._withheld[0][0] <= self._ticks:
             messages = [*messages, self._withheld.popleft()[1]]
         for message in messages:
@@ -81,30 +84,34 @@ class Member(Witness):
                 self.emit("Lies", f"begins to lie: {lie.kind}", detail=lie.kind, facts=Lying(lie.kind))
 
     def _tamper(self, lie: Lie, message: Message) -> list[Message]:
-        """Returns what is sent in the place of an honest message, and counts it if that is a lie."""
-        told = [message]
+        """Returns what is sent instead of an honest message, and counts it if that is a lie."""
+        outgoing = [message]
         match lie.kind, message:
             case "silent", Says() | Repeats():
-                told = []
+                outgoing = []
             case "silent", Answer(result=result) if result != _NOT_YET:
-                told = []
+                outgoing = []
                 self._withheld.append((self._ticks + _WITHHELD_TICKS, message))
             case "wrongValue", Answer(result=None | bytes() as value):
-                told = [replace(message, result=forged(value or b"value"))]
+                outgoing = [replace(message, result=forged(value or b"value"))]
             case "equivocate" | "amnesia", Says(statement=statement):
-                told = [replace(message, statement=each) for each in self._retell(lie, message.to, statement)]
+                outgoing = [
+                    replace(message, statement=retold) for retold in self._retell(lie, message.to, statement)
+                ]
             case "equivocate" | "amnesia", Repeats():
                 # It passes on nothing of the others, which would give it away.
-                story = [each for own in self.durable.sent for each in self._retell(lie, message.to, own)]
-                if story != list(self.durable.sent):
+                statements: list[Signed] = []
+                for own in self.durable.sent:
+                    statements += self._retell(lie, message.to, own)
+                if statements != list(self.durable.sent):
                     self._switch.told()
-                return [replace(message, statements=tuple(story))]
-        if told != [message]:
+                return [replace(message, statements=tuple(statements))]
+        if outgoing != [message]:
             self._switch.told()
-        return told
+        return outgoing
 
     def _retell(self, lie: Lie, listener: str, statement: Signed) -> list[Signed]:
-        """Returns what `listener` gets in the place of one of this member's statements."""
+        """Returns what `listener` gets instead of one of this member's statements."""
         if lie.kind == "equivocate":
             honest = [name for name in self.members if name not in lie.liars]
             deceived = honest[(len(honest) + 1) // 2 :]

@@ -20,7 +20,7 @@ class Signed(msgspec.Struct, frozen=True, array_like=True):
     value: bytes
     member: str
     prepared_in: int = NEVER
-    """In a VIEW-CHANGE: the last view in which the member was prepared, with `value`."""
+    """The last view in which the member was prepared, with `value`. Only a VIEW-CHANGE has one."""
     proof: "tuple[Signed, ...]" = ()
     """The quorum that justifies it: PREPAREs for a VIEW-CHANGE, VIEW-CHANGEs for a later PRE-PREPARE."""
     signature: bytes = b""
@@ -58,7 +58,7 @@ class Says(Message):
 
 
 class Repeats(Message):
-    """The statements that the sender holds. They replace lost messages, and expose a liar's two stories."""
+    """The statements that the sender has. They replace lost messages, and expose a liar's contradictions."""
 
     request: bytes | None
     statements: tuple[Signed, ...]
@@ -73,7 +73,10 @@ class DurableState(msgspec.Struct, frozen=True):
 
     view: int = 0
     sent: tuple[Signed, ...] = msgspec.field(default=(), name="said")  # Stored under its earlier name.
-    """Its own statements in this view. If it forgot them in a crash, it could contradict them like a liar."""
+    """The member's own statements in this view.
+
+    If it forgot them in a crash, it could contradict them like a liar.
+    """
     prepared: Certificate = ()
     """The PREPAREs of the last view in which it was prepared."""
     committed: Certificate = ()
@@ -86,16 +89,16 @@ class DurableState(msgspec.Struct, frozen=True):
 
 
 class Settings(msgspec.Struct, frozen=True, rename="camel"):
-    """The same for all members."""
+    """The protocol's settings, which are the same for all members."""
 
     quorum: Annotated[int, msgspec.Meta(ge=0)] = 0
-    """0: the safe size."""
+    """The size of a quorum; 0 means the safe size."""
     view_ticks: Annotated[int, msgspec.Meta(ge=2)] = 100
     """How long the first view may take."""
     wait_for_lie: bool = False
     """Proposals are refused until a member lies, so that a fault can come before the only decision."""
     liars: Annotated[int, msgspec.Meta(ge=0)] = 0
-    """For the simulator, which has no agents: this many members tell `lie` all the time."""
+    """How many members tell `lie` all the time. This is for the simulator, which has no agents."""
     first_liar: Annotated[int, msgspec.Meta(ge=0)] = 0
     lie: LieKind = "equivocate"
 

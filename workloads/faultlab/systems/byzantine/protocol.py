@@ -45,9 +45,10 @@ class Replica(ProtocolRole[DurableState]):
         self.log: dict[tuple[Kind, int], dict[tuple[str, bytes], Signed]] = defaultdict(dict)
         """Valid statements by kind and view, then by member and value."""
         self.views = dict.fromkeys(self.members, 0)  # The latest view that each member has asked for.
-        self.request = next((each.value for each in (*durable.prepared, *durable.sent) if each.value), None)
+        known = (*durable.prepared, *durable.sent)
+        self.request = next((earlier.value for earlier in known if earlier.value), None)
         """A value that awaits a decision. Without one, an idle primary is not a faulty one."""
-        self.clients: list[str] = []  # Those that wait for the decision.
+        self.clients: list[str] = []  # The clients that wait for the decision.
         self.waited = 0  # Ticks that it has waited for a decision in this view.
         self.quiet = 0  # Ticks since it last sent anything to the others.
         self.follow(self.primary(durable.view), durable.view)
@@ -55,7 +56,10 @@ class Replica(ProtocolRole[DurableState]):
             self.record(statement)
 
     def primary(self, view: int) -> str:
-        """Members take turns, so no liar can make itself primary, and one of f + 1 in a row is honest (4)."""
+        """Returns the primary of a view.
+
+        Members take turns, so no liar can make itself primary, and one of f + 1 in a row is honest (4).
+        """
         return self.members[view % len(self.members)]
 
     def step(self, message: Message) -> None:
@@ -103,14 +107,14 @@ class Replica(ProtocolRole[DurableState]):
     # Normal-case operation (4.2).
 
     def pre_prepare(self) -> None:
-        """As the primary, proposes one value.
+        """Proposes one value, if this member is the primary and has not proposed in this view.
 
         After a view change it attaches a quorum of reports, so that the others can check its choice (4.4).
         """
         view = self.durable.view
         if self.primary(view) != self.name or self.has_sent("PRE-PREPARE"):
             return
-        reports = {each.member: each for each in self.log["VIEW-CHANGE", view].values()}
+        reports = {report.member: report for report in self.log["VIEW-CHANGE", view].values()}
         if view > 0 and len(reports) < self.quorum:
             return
         value = self.binding(reports.values()) or self.request
@@ -123,7 +127,7 @@ class Replica(ProtocolRole[DurableState]):
     def prepare(self) -> None:
         """Votes for the view's first proposal only, so a primary that sends two cannot win two quorums."""
         for proposal in self.log["PRE-PREPARE", self.durable.view].values():
-            votes = [each.value for each in self.durable.sent if each.kind == "PREPARE"]
+            votes = [statement.value for statement in self.durable.sent if statement.kind == "PREPARE"]
             again = self.rule == BrokenRule.PREPARE_TWICE and proposal.value not in votes
             if not votes or again:
                 self.request = self.request or proposal.value
@@ -154,12 +158,12 @@ class Replica(ProtocolRole[DurableState]):
 
         A certificate of any view will do, so that a member that was left behind catches up.
         """
-        enough: Kind = "PREPARE" if self.rule == BrokenRule.SKIP_COMMIT else "COMMIT"
-        if committed := self.certificate_of_any_view(enough):
+        deciding_kind: Kind = "PREPARE" if self.rule == BrokenRule.SKIP_COMMIT else "COMMIT"
+        if committed := self.certificate_of_any_view(deciding_kind):
             self.durable = replace(self.durable, committed=committed)
             self.moment("decided")
             value = shown(committed[0].value)
-            signers = tuple(sorted(each.member for each in committed))
+            signers = tuple(sorted(statement.member for statement in committed))
             message = f"decides {value} on the commits of {', '.join(signers)}"
             self.emit("Decided", message, detail=value, facts=Decision(value, signers))
 
@@ -171,7 +175,7 @@ class Replica(ProtocolRole[DurableState]):
         self.quiet += 1
         undecided = self.request and not self.durable.committed
         # The timer runs only once a quorum has come this far, or one member could run ahead for ever.
-        arrived = sum(each >= view for each in self.views.values()) >= self.quorum
+        arrived = sum(member_view >= view for member_view in self.views.values()) >= self.quorum
         if undecided and arrived and self.rule != BrokenRule.NEVER_CHANGE_VIEW:
             self.waited += 1
             # The timeout doubles with each view, here up to 8 times the first, so a slow network gets time.
@@ -220,7 +224,7 @@ class Replica(ProtocolRole[DurableState]):
             self.views[statement.member] = max(self.views[statement.member], statement.view)
 
     def is_valid(self, statement: Signed) -> bool:
-        """Nothing is taken on trust: a statement needs its signature, and a claim its proof."""
+        """Returns whether a statement has a valid signature and, if it makes a claim, a valid proof."""
         member, view, proof = statement.member, statement.view, statement.proof
         if member not in self.members or view < 0:
             return False
@@ -232,7 +236,7 @@ class Replica(ProtocolRole[DurableState]):
                 return not statement.value
             return (
                 statement.prepared_in < view
-                and all(each.value == statement.value for each in proof)
+                and all(vote.value == statement.value for vote in proof)
                 and self.is_quorum(proof, "PREPARE", statement.prepared_in)
             )
         if statement.kind == "PRE-PREPARE":
@@ -244,11 +248,11 @@ class Replica(ProtocolRole[DurableState]):
         return bool(statement.value)
 
     def is_quorum(self, proof: Certificate, kind: Kind, view: int) -> bool:
-        """Whether a proof consists of valid statements of this kind and view, by a quorum of members."""
-        signers = {each.member for each in proof}  # A set, so that a liar cannot count one member twice.
+        """Returns whether a proof consists of valid statements of this kind and view, by a quorum."""
+        signers = {vote.member for vote in proof}  # A set, so that a liar cannot count one member twice.
         if len(signers) < self.quorum:
             return False
-        return all(each.kind == kind and each.view == view and self.is_valid(each) for each in proof)
+        return all(vote.kind == kind and vote.view == view and self.is_valid(vote) for vote in proof)
 
     def certificate(self, kind: Kind, view: int) -> Certificate:
         """Returns a quorum of equal statements, or nothing."""
@@ -268,8 +272,8 @@ class Replica(ProtocolRole[DurableState]):
         return ()
 
     def has_sent(self, kind: Kind) -> bool:
-        """Whether this member has made such a statement in the current view."""
-        return any(each.kind == kind for each in self.durable.sent)
+        """Returns whether this member has made a statement of this kind in the current view."""
+        return any(statement.kind == kind for statement in self.durable.sent)
 
     def sign(self, statement: Signed) -> Signed:
         """Returns the statement with this member's signature."""
@@ -289,6 +293,6 @@ class Replica(ProtocolRole[DurableState]):
         for (_, view), statements in self.log.items():
             if view == self.durable.view:
                 current.extend(statements.values())
-        earlier = [each for each in self.durable.committed if each not in current]
+        earlier = [commit for commit in self.durable.committed if commit not in current]
         self.quiet = 0
         self.send(self.others, Repeats, self.request, (*current, *earlier))

@@ -1,4 +1,4 @@
-"""Byzantine agreement in the simulator: its promises, the situations that matter, and its clients."""
+"""Byzantine agreement in the simulator: its invariants, the situations that matter, and its clients."""
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -37,7 +37,7 @@ _READS_UNTIL = 12
 
 
 class Promises(Observer):
-    """What holds for the honest members, whatever the liars do.
+    """Checks what is true of the honest members, whatever the liars do.
 
     - agreement: they decide the same value, and once one may be decided, no later view has another.
     - answers: clients believe only the decided value.
@@ -53,7 +53,7 @@ class Promises(Observer):
         self._commits: dict[tuple[int, bytes], set[str]] = defaultdict(set)
         size = len(self.members)
         self._enough = (settings.quorum or safe_quorum(size)) - tolerated(size)
-        """With so many honest COMMITs, liars could complete a quorum at any time."""
+        """The number of honest COMMITs with which liars could complete a quorum at any time."""
         self._decided: tuple[str, bytes] | None = None
 
     def started(self, member: str, state: DurableState, life: int) -> None:
@@ -62,14 +62,14 @@ class Promises(Observer):
             self.reached("member back while prepared")
 
     def on_receive(self, member: str, message: Message) -> None:
-        """Statements count once they have left their member: a power cut may take back the others."""
+        """Checks an honest statement on receipt, since a power cut may take back one that never left."""
         del member
         if isinstance(message, Says) and message.sender not in self._liars:
             self._check_statement(message.statement)
 
     def on_send(self, member: str, ready: Ready) -> None:
         if member in self._liars:
-            if self._lie == "wrongValue" and any(isinstance(each, Answer) for each in ready.messages):
+            if self._lie == "wrongValue" and any(isinstance(message, Answer) for message in ready.messages):
                 self.reached("wrong answer given")
             return
         for event in ready.events:
@@ -101,7 +101,7 @@ class Promises(Observer):
     def replied(self, reply: Reply) -> None:
         decided = reply.remembered if reply.result is None else self.asked()
         if reply.result != decided:
-            believed, truth = (shown(each) if each else "nothing" for each in (reply.result, decided))
+            believed, truth = (shown(value) if value else "nothing" for value in (reply.result, decided))
             self.violated(reply.member, f"answers: a client believed {believed}, and {truth} was decided")
 
     def calm(self, states: Mapping[str, FinalState]) -> None:
@@ -115,7 +115,7 @@ class Promises(Observer):
             if contradiction(earlier, statement):
                 self.violated(member, f"innocence: {member} is honest, and signed {earlier} and {statement}")
         signed.append(statement)
-        if statement.kind == "PRE-PREPARE" and any(each.prepared_in != NEVER for each in statement.proof):
+        if statement.kind == "PRE-PREPARE" and any(report.prepared_in != NEVER for report in statement.proof):
             self.reached("prepared value carried over")
         if statement.kind == "COMMIT":
             self._commits[statement.view, statement.value].add(member)
@@ -150,7 +150,7 @@ class AsksAll(Client):
 
 
 def _adjust(rng: Random, options: Options) -> Options:
-    """The decision comes early, so the faults do too. A view may last eight times as long as the first."""
+    """Moves the faults early, as the decision is, and allows for a view eight times as long as the first."""
     return replace(
         options,
         network=replace(options.network, loss=rng.choice((options.network.loss, 0.3))),

@@ -16,7 +16,7 @@ from .protocol import Replica
 def contradiction(first: Signed, second: Signed) -> str | None:
     """Names the lie that two statements of one member prove, if they prove one."""
     if first.kind == second.kind != "VIEW-CHANGE":
-        # An honest member stands for one value in each view.
+        # An honest member supports one value in each view.
         return "equivocate" if first.view == second.view and first.value != second.value else None
     for commit, report in ((first, second), (second, first)):
         if (commit.kind, report.kind) == ("COMMIT", "VIEW-CHANGE"):
@@ -30,14 +30,14 @@ class Witness(Replica):
 
     def __init__(self, context: MemberContext, durable: DurableState) -> None:
         self.evidence: dict[str, dict[str, list[str]]] = {}
-        """Two statements, by member and lie."""
+        """The two contradicting statements, by member and kind of lie."""
         super().__init__(context, durable)
         self.unheard = dict.fromkeys(self.others, 0)  # Ticks since each member's last message.
         self.suspects: list[str] = []
         self.status_fields |= {"evidence": self.evidence, "suspects": self.suspects}
 
     def step(self, message: Message) -> None:
-        """Any message from a member ends the suspicion against it."""
+        """Handles a message. Any message from a member ends the suspicion against it."""
         if not isinstance(message, Request):
             self.unheard[message.sender] = 0
             if message.sender in self.suspects:
@@ -71,14 +71,17 @@ class Witness(Replica):
 
     def signed_by(self, member: str) -> list[Signed]:
         """Returns a member's statements in the log."""
-        return [each for log in self.log.values() for each in log.values() if each.member == member]
+        statements: list[Signed] = []
+        for logged in self.log.values():
+            statements += [statement for statement in logged.values() if statement.member == member]
+        return statements
 
     def would_accuse(self, member: str) -> bool:
-        """Whether this member publishes evidence against that one."""
+        """Returns whether this member publishes evidence against `member`."""
         return member != self.name
 
     def why_not_ready(self, reachable: Set[str]) -> str | None:
-        """A member is ready once it reaches a quorum."""
+        """Returns why the member is not ready, or None once it reaches a quorum."""
         if len(reachable) >= self.quorum:
             return None
         return f"reaches {len(reachable)} of {len(self.members)} members; a quorum is {self.quorum}"

@@ -15,12 +15,12 @@ _LEAVES = _FANOUT**4
 
 
 def is_leaf(node: int) -> bool:
-    """Whether a node is on the lowest level, where the keys are."""
+    """Returns whether a node is on the lowest level, where the keys are."""
     return node >= _LEAVES
 
 
 class MerkleTree:
-    """Has the same shape on every member, so that two trees can be compared node by node."""
+    """A tree of hashes with the same shape on every member, so that two can be compared node by node."""
 
     def __init__(self) -> None:
         self.hashes: dict[int, int] = defaultdict(int)
@@ -39,9 +39,15 @@ class MerkleTree:
 
     def children(self, nodes: Iterable[int]) -> dict[int, int]:
         """Returns the hashes one level below `nodes`."""
-        below = (node * _FANOUT + branch for node in nodes for branch in range(_FANOUT))
-        return {child: self.hashes[child] for child in below}
+        hashes: dict[int, int] = {}
+        for node in nodes:
+            for child in range(node * _FANOUT, (node + 1) * _FANOUT):
+                hashes[child] = self.hashes[child]
+        return hashes
 
     def entries(self, leaves: Iterable[int]) -> dict[bytes, int]:
         """Returns the keys in `leaves` with the hashes of their records."""
-        return {key: value for leaf in leaves for key, value in self._leaves[leaf].items()}
+        entries: dict[bytes, int] = {}
+        for leaf in leaves:
+            entries.update(self._leaves[leaf])
+        return entries

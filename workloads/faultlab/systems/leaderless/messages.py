@@ -12,7 +12,7 @@ Positive = Annotated[int, msgspec.Meta(ge=1)]
 
 
 class Settings(msgspec.Struct, frozen=True, rename="camel"):
-    """See the QuorumStore's spec."""
+    """The store's settings. The QuorumStore's spec explains each."""
 
     copies: Positive = 3
     write_quorum: Positive = 2

@@ -112,11 +112,14 @@ class Replica(ProtocolRole[m.DurableState]):
             self.report()
 
     def every(self, interval_ms: int) -> bool:
-        """Whether a timer with this interval fires in the current tick. An interval of 0 never does."""
+        """Returns whether a timer with this interval fires in the current tick.
+
+        An interval of 0 never does.
+        """
         return interval_ms > 0 and self.now_ms % interval_ms < TICK_MS
 
     def alive(self, member: str) -> bool:
-        """Whether a member was heard from recently. This is a local guess, and others may differ (4.8.3)."""
+        """Returns whether a member was heard from recently. Other members may guess differently (4.8.3)."""
         return member == self.name or self.now_ms - self.heard_ms[member] < self.settings.timeout_ms
 
     def owners(self, key: bytes) -> tuple[str, ...]:
@@ -173,7 +176,7 @@ class Replica(ProtocolRole[m.DurableState]):
             self.index(owner, key, None)
 
     def expired(self, record: Record) -> bool:
-        """Whether a record is a tombstone so old that every copy is assumed to have seen the delete."""
+        """Returns whether a record is a tombstone so old that all copies should have seen the delete."""
         old = self.clock() - record.timestamp > self.settings.tombstones_ms * 1000
         return not record.values and (old or self.rule == BrokenRule.DROP_TOMBSTONES)
 
@@ -223,8 +226,8 @@ class Replica(ProtocolRole[m.DurableState]):
 
     def start_anti_entropy(self) -> None:
         """Sends the root hash to the next peer in turn. This also repairs keys that nobody reads."""
-        turn = self.now_ms // max(TICK_MS, self.settings.anti_entropy_ms)
-        peer = self.peers[turn % len(self.peers)]
+        round_number = self.now_ms // max(TICK_MS, self.settings.anti_entropy_ms)
+        peer = self.peers[round_number % len(self.peers)]
         self.send(peer, m.Hashes, {ROOT: self.trees[peer].hashes[ROOT]})
 
     def synchronize(self, message: Message, tree: MerkleTree) -> None:
@@ -307,7 +310,7 @@ class Node(Replica):
                 super().step(message)
 
     def tick(self) -> None:
-        """Also ends the operations whose time is up."""
+        """Runs the background work, and ends the operations whose time is up."""
         super().tick()
         while self.operations:
             oldest = next(iter(self.operations.values()))
@@ -355,11 +358,11 @@ class Node(Replica):
         In a sloppy quorum, the next live members of the preference list replace unreachable owners (4.6).
         The store stays available, but a read and a write may then have no replica in common.
         """
-        substitutes = []
+        substitutes: list[str] = []
         if self.settings.sloppy:
             others = preference_list(key, self.members)[self.settings.copies :]
             substitutes = [member for member in others if self.alive(member)]
-        targets = {}
+        targets: dict[str, str] = {}
         for owner in self.owners(key):
             if substitutes and not self.alive(owner):
                 targets[substitutes.pop(0)] = owner
@@ -417,7 +420,7 @@ class Node(Replica):
         self.sampler.answered(op, self.now_ms, ok=not error)
 
     def why_not_ready(self, reachable: Set[str]) -> str | None:
-        """A member is ready once it reaches enough members for both quorums."""
+        """Returns why the member is not ready, or None once it reaches enough members for both quorums."""
         needed = max(self.settings.write_quorum, self.settings.read_quorum)
         if len(reachable) >= needed:
             return None

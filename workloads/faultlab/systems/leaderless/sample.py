@@ -74,9 +74,9 @@ class _Answered(NamedTuple):
     at_ms: int
     ok: bool
     op: Operation
-    """It goes on collecting acknowledgements."""
+    """The operation, which continues to collect acknowledgements."""
     replies: dict[str, Reply]
-    """As they were when the client was answered."""
+    """The replies as they were when the client was answered."""
 
 
 class Sampler:
@@ -96,7 +96,7 @@ class Sampler:
             self._used_ms = now_ms
 
     def answered(self, op: Operation, now_ms: int, *, ok: bool) -> None:
-        """Notes who made up the quorum of a request, at the moment of its answer."""
+        """Notes who made up the quorum of a request, at the time of its answer."""
         if op.command.key != self.key:
             return
         if op.command.reads:
@@ -111,10 +111,10 @@ class Sampler:
         self, now_ms: int, owners: tuple[str, ...], record: Record, hints: Mapping[str, Sized]
     ) -> dict[str, Any]:
         """Returns a `Sample` as plain values. `owners` and `record` are those of `key`."""
-        versions = []
-        for each in record.versions[-MAX_VERSIONS:]:
-            dot = (each.actor, each.counter) if record.clock else None
-            versions.append(VersionSample(_text(each.value), each.timestamp // 1000, dot))
+        versions: list[VersionSample] = []
+        for version in record.versions[-MAX_VERSIONS:]:
+            dot = (version.actor, version.counter) if record.clock else None
+            versions.append(VersionSample(_text(version.value), version.timestamp // 1000, dot))
         clock = dict(sorted(record.clock.items())[:MAX_CLOCK_ENTRIES])
         sample = Sample(
             hints={owner: len(keys) for owner, keys in hints.items() if keys},

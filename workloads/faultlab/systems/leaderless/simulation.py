@@ -33,7 +33,9 @@ _KEYS = (b"a", b"a", b"a", b"b", b"c", b"d")
 
 
 class User(Client):
-    """With vector clocks, reads a key and then updates it. Otherwise reads, writes and deletes at random."""
+    """A client that reads, writes and deletes at random or, with vector clocks, reads a key and then updates
+    it.
+    """
 
     def draw(self, rng: Random, number: int, last: Reply | None) -> list[bytes]:
         # Some keys are used only briefly, so that later writes do not hide a loss.
@@ -87,24 +89,27 @@ class Invariants(Observer):
     def replied(self, reply: Reply) -> None:
         command, key, *args = reply.request
         values = reply.result[1] if command == b"MVGET" else args[1:]
-        shown = Known(reply.version or 0, frozenset(values))
+        observed = Known(reply.version or 0, frozenset(values))
         if command.endswith(b"GET"):
-            self._check_read(reply, key, shown)
-            self._read[key] = self._read[key].plus(shown)
+            self._check_read(reply, key, observed)
+            self._read[key] = self._read[key].plus(observed)
             if not reply.late:
                 self._last_read[reply.client] = values
             return
-        if shown.timestamp < reply.remembered[0].timestamp:
+        if observed.timestamp < reply.remembered[0].timestamp:
             self.reached("write lost to a clock")
         if command == b"DEL":
-            self._deletes.add(shown.timestamp)
-        self._written[key] = self._written[key].plus(shown)
+            self._deletes.add(observed.timestamp)
+        self._written[key] = self._written[key].plus(observed)
 
     def calm(self, states: Mapping[str, FinalState]) -> None:
         for key, written in self._written.items():
             owners = preference_list(key, tuple(self.members))[: self._settings.copies]
             copies = [states[owner].table.get((owner, key), Row()).record for owner in owners]
-            stored = Known(max(c.timestamp for c in copies), frozenset(v for c in copies for v in c.values))
+            values: set[bytes] = set()
+            for copy in copies:
+                values.update(copy.values)
+            stored = Known(max(copy.timestamp for copy in copies), frozenset(values))
             if lost := self._missing(written, stored):
                 self.violated("", f"durability: no owner of {key.decode()} has {lost}")
             elif self._settings.anti_entropy_ms and copies.count(copies[0]) < len(copies):
@@ -127,6 +132,7 @@ class Invariants(Observer):
             self.reached("read went back")
 
     def _missing(self, expected: Known, shown: Known) -> str:
+        """Describes a write that is expected but was not observed, or returns "" if none is missing."""
         if shown.timestamp < expected.timestamp:
             kind = "delete" if expected.timestamp in self._deletes else "write"
             return f"the {kind} with timestamp {expected.timestamp}"

@@ -14,7 +14,7 @@ from typing import Annotated, NamedTuple
 import msgspec
 
 Clock = dict[str, Annotated[int, msgspec.Meta(ge=0)]]
-"""For each actor, the highest counter that has been seen."""
+"""A vector clock: the highest counter that has been seen of each actor."""
 
 
 class Version(NamedTuple):
@@ -43,7 +43,7 @@ class Record(msgspec.Struct, frozen=True, array_like=True):
     @property
     def values(self) -> list[bytes]:
         """The distinct values, oldest first and without tombstones."""
-        return list(dict.fromkeys(each.value for each in self.versions if each.value is not None))
+        return list(dict.fromkeys(version.value for version in self.versions if version.value is not None))
 
     @property
     def timestamp(self) -> int:
@@ -68,7 +68,7 @@ class Record(msgspec.Struct, frozen=True, array_like=True):
         return Record(tuple(current), clock)
 
     def replaced(self, version: Version) -> bool:
-        """Whether this record has seen the version and dropped it, which only a later write makes it do."""
+        """Returns whether this record has seen the version and dropped it because of a later write."""
         return version.counter <= self.clock.get(version.actor, 0) and version not in self.versions
 
     def update(self, context: Clock, actor: str, timestamp: int, value: bytes | None) -> "Record":

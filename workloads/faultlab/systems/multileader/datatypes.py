@@ -51,7 +51,7 @@ def join(first: Clock, second: Clock) -> Clock:
 
 
 def covers(clock: Clock, version: Version) -> bool:
-    """Whether the version is among the writes that the clock stands for."""
+    """Returns whether the version is among the writes that the clock covers."""
     return version.timestamp <= clock.get(version.site, 0)
 
 
@@ -88,7 +88,7 @@ class Item:
         self.seen = join(self.seen, clock_of(register))
 
     def read(self, command: str, args: list[bytes]) -> tuple[Result, int | None]:
-        """Returns the reply and, for a value, its version. Raises Refused."""
+        """Returns the reply and, for a value, its version. Raises `CommandRefused`."""
         match self._type_for(command):
             case "counter":
                 return b"%d" % self._total(), None
@@ -107,40 +107,40 @@ class Item:
         return latest, version
 
     def change(self, command: str, args: list[bytes], site: str, timestamp: int) -> Change:
-        """Turns a command into the write of one register. Raises Refused."""
+        """Turns a command into the write of one register. Raises `CommandRefused`."""
         type_ = self._type_for(command)
-        parts = self.registers.get(type_, {})
-        part = b""
+        registers = self.registers.get(type_, {})
+        register_id = b""
         value = args[-1] if args else None
         result: Result = 1 if command == "DEL" else "+OK"
         if command in ("INCR", "INCRBY"):
             step = _integer(args[0]) if args else 1
             if type_ == "counter":
                 # Each site writes only its own share, so concurrent increments cannot overwrite each other.
-                part = site.encode()
-                value = b"%d" % (self._share(part) + step)
+                register_id = site.encode()
+                value = b"%d" % (self._share(register_id) + step)
                 result = self._total() + step
             else:
                 result = self._number() + step
                 value = b"%d" % result
             _integer(b"%d" % result)  # Refuses an overflow.
         elif type_ == "set":
-            part = args[0]
+            register_id = args[0]
             adds = command == "SADD"
-            was_member = bool(_present(self.register(type_, part)))
-            value = part if adds else None
+            was_member = bool(_present(self.register(type_, register_id)))
+            value = register_id if adds else None
             result = 0 if adds == was_member else 1  # How many elements the command added or removed.
         elif type_ == "list":
-            part = timestamp.to_bytes(8)  # Unique, and sorts the same way at every site.
-            result = len(parts) + 1
-        if part not in parts and len(parts) >= MAX_ELEMENTS:
+            register_id = timestamp.to_bytes(8)  # Unique, and sorts the same way at every site.
+            result = len(registers) + 1
+        if register_id not in registers and len(registers) >= MAX_ELEMENTS:
             raise Refused(f"-ERR a {type_} has at most {MAX_ELEMENTS} elements, including removed ones")
         if command == "MVSET":
             replaces = self._replaced_by(_context(args[0]))
         else:
             # A write replaces only what its site has seen, so a concurrent one survives it.
-            replaces = clock_of(self.register(type_, part))
-        return Change(type_, part, value, replaces, result)
+            replaces = clock_of(self.register(type_, register_id))
+        return Change(type_, register_id, value, replaces, result)
 
     def _replaced_by(self, context: Clock) -> Clock:
         """Returns what an MVSET replaces: with `keepBoth`, only the versions that its client has read."""
@@ -171,17 +171,20 @@ class Item:
         return _integer(values[0]) if values else 0
 
     def _type_for(self, command: str) -> DataType:
-        """A key keeps its type. If sites chose different ones at once, the first in the alphabet counts."""
+        """Returns the type that a command works on, and raises `CommandRefused` if the key has another.
+
+        A key keeps its type. If sites chose different ones at once, the first in the alphabet counts.
+        """
         merges = self.settings.conflicts == "merge"
         actual = min(self.registers, default=None)
-        wanted = _COLLECTIONS.get(command, "value")
-        if wanted != "value" and not merges:
-            raise Refused(f"-ERR a {wanted} needs a store with conflicts: merge")
+        required = _COLLECTIONS.get(command, "value")
+        if required != "value" and not merges:
+            raise Refused(f"-ERR a {required} needs a store with conflicts: merge")
         if merges and (command in ("INCR", "INCRBY") or (command, actual) == ("GET", "counter")):
-            wanted = "counter"
-        if actual not in (None, wanted):
-            raise Refused(f"-WRONGTYPE the key holds a {actual}, and {command} needs a {wanted}")
-        return wanted
+            required = "counter"
+        if actual not in (None, required):
+            raise Refused(f"-WRONGTYPE the key holds a {actual}, and {command} needs a {required}")
+        return required
 
     def _values(self) -> list[bytes]:
         register = self.register("value")
@@ -190,8 +193,10 @@ class Item:
         return _present(Register(register.versions[-1:]))  # The last writer wins.
 
     def _elements(self, type_: DataType) -> list[bytes]:
-        parts = self.registers.get(type_, {})
-        return [values[-1] for part in sorted(parts) if (values := _present(parts[part]))]
+        registers = self.registers.get(type_, {})
+        return [
+            values[-1] for register_id in sorted(registers) if (values := _present(registers[register_id]))
+        ]
 
     def _total(self) -> int:
         return sum(map(int, self._elements("counter")))

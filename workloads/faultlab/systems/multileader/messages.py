@@ -12,7 +12,7 @@ DataType = Literal["counter", "list", "set", "value"]
 
 
 class Settings(msgspec.Struct, frozen=True, rename="camel"):
-    """See the MultiLeaderStore's spec."""
+    """The store's settings. The MultiLeaderStore's spec explains each."""
 
     conflicts: Literal["lastWriterWins", "keepBoth", "merge"] = "lastWriterWins"
     delivery: Literal["causal", "asItComes"] = "causal"

@@ -14,7 +14,7 @@ conflict in the same way (datatypes.py). Together with causal delivery, that is 
 
 import zlib
 from collections import defaultdict, deque
-from itertools import islice
+from itertools import islice, product
 
 import msgspec
 
@@ -49,17 +49,17 @@ class Site(ProtocolRole[m.DurableState]):
         self.peers = [name for name in self.sites if name != self.name]
         self.items: dict[bytes, Item] = defaultdict(lambda: Item(self.settings))
         # By peer and stream: the writes that it has not confirmed, and those from it that wait for a cause.
-        links = [(peer, stream) for peer in self.peers for stream in range(STREAMS)]
+        links = list(product(self.peers, range(STREAMS)))
         self.outgoing: dict[tuple[str, int], deque[m.Write]] = {link: deque() for link in links}
         self.held: dict[tuple[str, int], deque[m.Write]] = {link: deque() for link in links}
         self.resend_at = dict.fromkeys(links, 0)  # In ticks.
         self.ticks = 0
         self.outbox_size = 0  # The writes that some peer has not confirmed.
-        for (type_, key, part), row in sorted(self.table.items()):
+        for (type_, key, register_id), row in sorted(self.table.items()):
             if isinstance(row, m.Write):
                 self.enqueue(row)
             else:
-                self.items[key].put(type_, part, row)
+                self.items[key].put(type_, register_id, row)
 
     def step(self, message: Message) -> None:
         """Takes a client's request, another site's writes, or its confirmation of ours."""
@@ -86,7 +86,10 @@ class Site(ProtocolRole[m.DurableState]):
     # Clients.
 
     def serve(self, client: str, command: str, key: bytes, args: list[bytes]) -> None:
-        """Answers from this site's copy alone, so that a partition stops no client (4). Raises Refused."""
+        """Answers from this site's copy alone, so that a partition stops no client (4).
+
+        Raises `CommandRefused`.
+        """
         if max(map(len, (key, *args))) > MAX_ARGUMENT_BYTES:
             raise Refused(f"-ERR an argument may have at most {MAX_ARGUMENT_BYTES} bytes")
         item = self.items.get(key) or Item(self.settings)
@@ -96,14 +99,14 @@ class Site(ProtocolRole[m.DurableState]):
         if self.outbox_size >= MAX_OUTBOX:
             raise Refused(f"-BUSY {MAX_OUTBOX} writes wait for another site; nothing happened")
         timestamp = self.next_timestamp()
-        type_, part, value, replaces, result = item.change(command, args, self.name, timestamp)
+        type_, register_id, value, replaces, result = item.change(command, args, self.name, timestamp)
         if self.rule == BrokenRule.REPLACE_UNREAD:
             replaces = item.seen
-        base = max((each.timestamp for each in item.register(type_, part).versions), default=0)
+        base = max((current.timestamp for current in item.register(type_, register_id).versions), default=0)
         version = m.Version(timestamp, self.name, value)
         # COPS tracks what each client has read. Here, all that the site has applied counts as a cause.
         causes = self.durable.applied
-        write = m.Write(key, type_, part, version, replaces, causes, item.seen, base)
+        write = m.Write(key, type_, register_id, version, replaces, causes, item.seen, base)
         self.apply(write)
         self.replicate(write)
         self.send(client, Answer, result, timestamp)
@@ -172,7 +175,7 @@ class Site(ProtocolRole[m.DurableState]):
             self.ship(peer, stream)
 
     def confirmed_by_all(self, write: m.Write, stream: int) -> bool:
-        """Whether no peer needs a write any more. Queues are in order, so their first entries tell."""
+        """Returns whether no peer needs a write any more. Queues are in order, so their heads decide."""
         for peer in self.peers:
             queue = self.outgoing[peer, stream]
             if queue and queue[0].version <= write.version:
@@ -187,10 +190,10 @@ class Site(ProtocolRole[m.DurableState]):
         position = self.durable.positions.get(f"{peer}/{stream}", 0)
         last = queue[-1].version.timestamp if queue else position
         queue.extend(write for write in writes if write.version.timestamp > last)
-        advanced = {}  # The position to confirm, by peer and stream.
+        advanced: dict[tuple[str, int], int] = {}  # The position to confirm, by peer and stream.
         if not queue:  # The whole batch is a duplicate, so our confirmation may have been lost.
             advanced[peer, stream] = position
-        conflicts = []
+        conflicts: list[m.Write] = []
         # One write can be the missing cause of others, in any stream.
         while link := self.next_due():
             write = self.held[link].popleft()
@@ -214,7 +217,7 @@ class Site(ProtocolRole[m.DurableState]):
         return None
 
     def due(self, write: m.Write) -> bool:
-        """Whether a write may be applied now. This is the dependency check of COPS (4).
+        """Returns whether a write may be applied now. This is the dependency check of COPS (4).
 
         Without it, a reader could see an answer before the question, because streams overtake each other.
         """
@@ -224,7 +227,7 @@ class Site(ProtocolRole[m.DurableState]):
 
     def report(self, conflicts: list[m.Write]) -> None:
         """Emits an event about remote writes that conflict with ours. Their sites report ours in turn."""
-        rows = []
+        rows: list[ConflictingWrite] = []
         for write in conflicts:
             key = write.key[:200].decode(errors="replace")
             timestamp, site, _ = write.version

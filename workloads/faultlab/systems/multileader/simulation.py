@@ -34,7 +34,7 @@ Fact = tuple[bytes, bytes | int]
 
 
 class User(Client):
-    """Uses each type that the store's way with conflicts offers."""
+    """A client that uses each data type that the store's conflict setting offers."""
 
     def draw(self, rng: Random, number: int, last: Reply | None) -> list[bytes]:
         # Some keys are used only briefly, so that later writes do not hide a loss.
@@ -60,7 +60,7 @@ class Invariants(Observer):
         self._shown: dict[str, frozenset[Fact]] = dict.fromkeys(self.members, frozenset())
         """What each site has shown or acknowledged to clients."""
         self._implied = dict(self._shown)
-        """The same, with the causes of all that."""
+        """What each site has shown, together with all its causes."""
         self._causes: dict[bytes, frozenset[Fact]] = {}
         self._applied: dict[str, dict[str, int]] = defaultdict(dict)
         self._positions: dict[str, dict[str, int]] = defaultdict(dict)
@@ -104,8 +104,8 @@ class Invariants(Observer):
             self._acknowledged.append(reply)
         if command in (b"INCR", b"SADD", b"SREM"):
             return
-        listed = command in (b"RPUSH", b"LRANGE")
-        facts = frozenset((key, each) for each in (values if listed else [reply.version or 0]))
+        is_list = command in (b"RPUSH", b"LRANGE")
+        facts = frozenset((key, fact) for fact in (values if is_list else [reply.version or 0]))
         self._shown[reply.member] |= facts
         self._implied[reply.member] |= facts.union(*(self._causes.get(value, ()) for value in values))
 
@@ -117,36 +117,36 @@ class Invariants(Observer):
             if not reply.late:
                 self._last_read[reply.client] = values
 
-        def missing(facts: frozenset[Fact]) -> str:
-            lacks = [
-                repr(fact)
-                for its_key, fact in facts
-                if its_key == key
-                and (fact > (reply.version or 0) if isinstance(fact, int) else fact not in values)
-            ]
+        def describe_missing(facts: frozenset[Fact]) -> str:
+            lacks: list[str] = []
+            for fact_key, fact in facts:
+                if fact_key != key:
+                    continue
+                is_missing = fact > (reply.version or 0) if isinstance(fact, int) else fact not in values
+                if is_missing:
+                    lacks.append(repr(fact))
             return f"a read of {key.decode()} at {reply.member} misses {min(lacks)}" if lacks else ""
 
         shown, implied = (by_site[reply.member] for by_site in reply.remembered)
-        if problem := missing(shown):
+        if problem := describe_missing(shown):
             self.violated(reply.member, f"monotonic site: {problem}, which the site had shown before")
-        elif problem := missing(implied.union(*(self._causes.get(value, ()) for value in values))):
+        elif problem := describe_missing(implied.union(*(self._causes.get(value, ()) for value in values))):
             if self._settings.delivery == "causal":
                 self.violated(reply.member, f"causality: {problem}, a cause of what the site has shown")
             self.reached("effect before cause")
 
     def calm(self, states: Mapping[str, FinalState]) -> None:
-        copies = {
-            site: {name: row for name, row in state.table.items() if isinstance(row, Register)}
-            for site, state in states.items()
-        }
+        copies: dict[str, dict[Any, Register]] = {}
+        for site, state in states.items():
+            copies[site] = {name: row for name, row in state.table.items() if isinstance(row, Register)}
         (first, rows), *others = copies.items()
         for site, theirs in others:
             if differing := [name[1] for name in rows | theirs if rows.get(name) != theirs.get(name)]:
                 self.violated("", f"convergence: {first} and {site} differ in {min(differing).decode()}")
                 return
         items: dict[bytes, Item] = defaultdict(lambda: Item(self._settings))
-        for (type_, key, part), register in rows.items():
-            items[key].put(type_, part, register)
+        for (type_, key, register_id), register in rows.items():
+            items[key].put(type_, register_id, register)
         self._check_counter(items[b"counter"])
         for reply in self._acknowledged:
             if self._is_lost(reply, items[reply.request[1]]):
@@ -155,28 +155,33 @@ class Invariants(Observer):
 
     def _check_counter(self, item: Item) -> None:
         result: Any = item.read("GET", [])[0]
-        total, least = int(result or 0), sum(reply.request[0] == b"INCR" for reply in self._acknowledged)
+        total, acknowledged = (
+            int(result or 0),
+            sum(reply.request[0] == b"INCR" for reply in self._acknowledged),
+        )
         if total > self._requested[b"INCR", b"counter"]:
             self.violated("", f"durability: the counter is {total}, which is more than was requested")
-        elif total < least and self._settings.conflicts == "merge":
-            self.violated("", f"durability: the counter is {total} after {least} acknowledged increments")
-        elif total < least:
+        elif total < acknowledged and self._settings.conflicts == "merge":
+            self.violated(
+                "", f"durability: the counter is {total} after {acknowledged} acknowledged increments"
+            )
+        elif total < acknowledged:
             self.reached("increment lost")
 
     def _is_lost(self, write: Reply, item: Item) -> bool:
         command, key, value = write.request[0], write.request[1], write.request[-1]
-        shown: Any
+        stored: Any
         match command:
             case b"RPUSH":
-                shown = item.read("LRANGE", [b"0", b"-1"])[0]
-                return value not in shown
+                stored = item.read("LRANGE", [b"0", b"-1"])[0]
+                return value not in stored
             case b"MVSET":
-                shown = item.read("MVGET", [])[0]
+                stored = item.read("MVGET", [])[0]
                 deleted = self._requested[b"DEL", key] > 0
-                return value not in shown[1] and value not in self._replaced and not deleted
+                return value not in stored[1] and value not in self._replaced and not deleted
             case b"SADD":
-                shown = item.read("SMEMBERS", [])[0]
-                return value not in shown and not self._requested[b"SREM", key, value]
+                stored = item.read("SMEMBERS", [])[0]
+                return value not in stored and not self._requested[b"SREM", key, value]
             case b"SREM":
                 versions = item.register("set", value).versions
                 if versions and versions[-1].value is None and versions[0].value is not None:

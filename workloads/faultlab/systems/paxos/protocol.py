@@ -85,7 +85,7 @@ def choose_value(promises: list[Promise], own: bytes | None) -> bytes | None:
     If a value is chosen, one of these acceptors has accepted it, and every higher ballot has proposed it.
     The proposer is therefore free to propose its own value only if none of them has accepted any.
     """
-    latest = max(promises, key=lambda each: each.accepted)
+    latest = max(promises, key=lambda reply: reply.accepted)
     return own if latest.value is None else latest.value
 
 
@@ -157,7 +157,7 @@ class Proposer(Learner):
         # The value that each client proposes, or None if it only reads. A new client waits for the next
         # ballot, because the promises of the current one may be older than its request.
         self.waiting: dict[str, bytes | None] = {}
-        self.clients: dict[str, bytes | None] = {}  # Those of the current ballot.
+        self.clients: dict[str, bytes | None] = {}  # The clients of the current ballot.
         self.promises: dict[str, Promise] = {}  # By acceptor, so that a duplicate counts once.
         self.proposed: bytes | None = None  # The value of the current ballot, once phase 2 has begun.
 

@@ -28,9 +28,9 @@ MARKS = {
 
 
 class OneValue(Observer):
-    """One value is chosen, ever, and it is one that a client has proposed.
+    """Checks that only one value is ever chosen, and that a client has proposed it.
 
-    Checked against the acceptors' durable state, learned or not, and against every answer.
+    It is checked against the acceptors' durable state, learned or not, and against every answer.
     """
 
     def __init__(self, *args: Any) -> None:
@@ -128,7 +128,7 @@ class PaxosCase(HostedCase, frozen=True, kw_only=True, rename="camel", forbid_un
 
 
 def run_seed(seed: int, rule: str | None = None) -> SimulationOutcome:
-    """Runs the seed."""
+    """Runs the simulation with one seed, and optionally with a broken rule."""
     return PaxosCase.of(seed, rule).run()
 
 

@@ -1,1 +1,3 @@
-"""The keeper: decides which PostgreSQL server of a ReplicatedStore leads, and makes the others follow it."""
+"""The failover agent: decides which PostgreSQL server of a ReplicatedStore leads, and makes the others
+follow.
+"""

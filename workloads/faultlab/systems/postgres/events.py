@@ -1,4 +1,4 @@
-"""Turns the changes of a keeper's state into the member's events."""
+"""Turns the changes of a failover agent's state into the member's events."""
 
 import logging
 import secrets
@@ -23,11 +23,11 @@ _CHECKPOINT_S = 0.5
 
 
 class Narrator:
-    """Besides the events that `MemberEvent` lists, there are these:
+    """Emits a failover agent's events. Besides those that `MemberEvent` lists, there are these:
 
-    - `FencingRequested`, `Fenced`: the winner of an election asked to have members ended, and heard that
-      they were.
-    - `DataReplaced`: the member's log did not fit the leader's, so it copies that one's data.
+    - `FencingRequested`, `Fenced`: the winner of an election asked to have members ended, and heard that they
+      were.
+    - `DataReplaced`: the member's log did not fit the leader's, so it copies the leader's data.
     """
 
     def __init__(self, keeper: Keeper, settings: KeeperSettings) -> None:
@@ -49,22 +49,23 @@ class Narrator:
 
     @property
     def term(self) -> int | None:
-        """None without elections: there a later term does not outrank an earlier leader."""
+        """The term; None without elections, where a later term does not outrank an earlier leader."""
         return self._keeper.kept.term if self._has_terms else None
 
     def after_step(self, now: float, server: Server | None, action: Action | None) -> None:
-        keeper = self._keeper
-        if keeper.role != self._role:
+        """Emits an event for each change that the agent's last step made."""
+        agent = self._keeper
+        if agent.role != self._role:
             self._role_changed()
-        elif keeper.leader != self._leader and keeper.leader is None:
+        elif agent.leader != self._leader and agent.leader is None:
             self._tell("LeaderLost", f"no longer hears {self._leader}")
-        elif keeper.leader != self._leader:
-            self._tell("LeaderKnown", f"follows {keeper.leader}", leader=keeper.leader)
-        if keeper.fence and keeper.fence != self._fence:
-            members = ", ".join(keeper.fence.members)
+        elif agent.leader != self._leader:
+            self._tell("LeaderKnown", f"follows {agent.leader}", leader=agent.leader)
+        if agent.fence and agent.fence != self._fence:
+            members = ", ".join(agent.fence.members)
             message = f"won, and asks to have {members} ended"
-            self._tell("FencingRequested", message, facts=Fencing(keeper.fence.members), detail=members)
-        elif self._fence and not keeper.fence and keeper.role == "candidate":
+            self._tell("FencingRequested", message, facts=Fencing(agent.fence.members), detail=members)
+        elif self._fence and not agent.fence and agent.role == "candidate":
             members = ", ".join(self._fence.members)
             message = f"hears that the pod of {members} has ended"
             self._tell("Fenced", message, facts=Fencing(self._fence.members), detail=members)
@@ -74,26 +75,26 @@ class Narrator:
         if server and server.lsn != self._checkpoint[0] and now >= self._checkpoint[1]:
             self._checkpoint = server.lsn, now + _CHECKPOINT_S
             self._tell("Position", f"is at byte {server.lsn} of its log", "checkpoint", index=server.lsn)
-        self._role, self._leader, self._fence = keeper.role, keeper.leader, keeper.fence
+        self._role, self._leader, self._fence = agent.role, agent.leader, agent.fence
 
     def show(self, now: float, progress: Progress) -> None:
         """Reports the server's progress if it has changed, at most twice a second."""
-        picture = msgspec.to_builtins(progress)
-        if picture != self.picture and now >= self._picture_due:
-            self.picture, self._picture_due = picture, now + _CHECKPOINT_S
-            facts = ReplicaState(picture=picture)
+        snapshot = msgspec.to_builtins(progress)
+        if snapshot != self.picture and now >= self._picture_due:
+            self.picture, self._picture_due = snapshot, now + _CHECKPOINT_S
+            facts = ReplicaState(picture=snapshot)
             self._tell(REPLICA_STATE, f"has {progress.writes} writes", "checkpoint", facts=facts)
 
     def _role_changed(self) -> None:
-        keeper = self._keeper
-        if keeper.role == "leader":
-            self._tell("RoleChanged", "is promoted", "detail", role="leader", leader=keeper.name)
-            self._tell("LeaderElected", "is the leader", role="leader", leader=keeper.name)
-        elif keeper.role == "candidate":
+        agent = self._keeper
+        if agent.role == "leader":
+            self._tell("RoleChanged", "is promoted", "detail", role="leader", leader=agent.name)
+            self._tell("LeaderElected", "is the leader", role="leader", leader=agent.name)
+        elif agent.role == "candidate":
             message = "asks for votes" if self._has_terms else "promotes itself"
             self._tell("RoleChanged", message, role="candidate")
         else:
-            self._tell("RoleChanged", f"steps down: {keeper.resigned_because}", role="replica")
+            self._tell("RoleChanged", f"steps down: {agent.resigned_because}", role="replica")
 
     def _tell(
         self, kind: str, text: str, weight: Weight = "news", facts: Facts | None = None, **fields: Any

@@ -1,4 +1,4 @@
-"""A keeper as a process: the protocol between its server, the other keepers and the admin port."""
+"""A failover agent as a process, which connects the protocol to its server, its peers and the admin port."""
 
 import asyncio
 import hmac
@@ -38,10 +38,10 @@ ResultT = TypeVar("ResultT")
 
 
 class KeeperMember:
-    """Implements `process.Member` and `admin.Observed`."""
+    """The process of one failover agent. Implements `process.Member` and `admin.ObservableMember`."""
 
     def __init__(self, config: GroupConfig, name: str, listen: str) -> None:
-        """Raises ConfigError."""
+        """Reads the agent's stored state and prepares its ports. Raises ConfigError."""
         members = {member.name: member for member in config.members}
         if name not in members:
             raise ConfigError(f"{name} is not among the members: {', '.join(members)}")
@@ -66,7 +66,7 @@ class KeeperMember:
         self._transport = PeerTransport(
             config.cluster,
             name,
-            {each.name: (each.host, each.peer_port) for each in config.members},
+            {member.name: (member.host, member.peer_port) for member in config.members},
             LinkTimes.for_heartbeat(_LINK_HEARTBEAT_S),
             random.Random(config.seed),
             on_frame=self._received,
@@ -103,27 +103,29 @@ class KeeperMember:
             end_broken(log, error)
 
     async def _tick(self) -> None:
-        keeper = self._keeper
+        agent = self._keeper
         self._seen = await self._ask(self._server.observe())
         now = time.monotonic()
-        action = keeper.step(now, self._seen, empty=self._server.empty)
-        if keeper.kept != self._stored:
-            await asyncio.to_thread(store, self._kept_file, keeper.kept)
-            self._stored = keeper.kept
-        self._server.grant(keeper.lease_until - time.monotonic())
+        action = agent.step(now, self._seen, empty=self._server.empty)
+        if agent.kept != self._stored:
+            await asyncio.to_thread(store, self._kept_file, agent.kept)
+            self._stored = agent.kept
+        self._server.grant(agent.lease_until - time.monotonic())
         self._narrator.after_step(now, self._seen, action)
         if self._seen is not None:
             self._narrator.show(now, self._server.progress(self._seen))
         if action is not None:
             await self._ask(self._server.perform(action))
-        report = msgspec.msgpack.encode(keeper.report(now))
+        report = msgspec.msgpack.encode(agent.report(now))
         for link in self._transport.links.values():
             link.send_urgent(_CHANNEL, report)
 
     async def _ask(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
-        """Returns None if the server fails or is too slow.
+        """Runs a call to the server, and returns its result, or None if the server fails or is too slow.
 
-        A slow call is left to end before the next begins: cancelled, it could still take effect later."""
+        A slow call is left to end before the next begins, because a cancelled one could still take effect
+        later.
+        """
         if self._call is not None and not self._call.done():
             call.close()
             return None
@@ -147,7 +149,7 @@ class KeeperMember:
         except msgspec.DecodeError as error:
             log.warning("dropped a message from %s: %s", peer, error)
             return
-        if report.member == peer and any(peer == each.name for each in self._config.members):
+        if report.member == peer and any(peer == member.name for member in self._config.members):
             self._keeper.hear(report, time.monotonic())
 
     async def _fenced(self, body: bytes) -> tuple[int, msgspec.Struct]:
@@ -196,6 +198,6 @@ class KeeperMember:
 
 
 class _Damaged(ConfigError):
-    """The keeper's promises cannot be read."""
+    """The agent's stored promises cannot be read."""
 
     exit_code = EXIT_DATA

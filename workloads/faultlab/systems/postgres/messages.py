@@ -1,4 +1,4 @@
-"""What keepers tell each other, what they see of their servers, and what they have them do."""
+"""The failover agents' reports to each other, their observations of their servers, and their actions."""
 
 from typing import Literal
 
@@ -8,7 +8,7 @@ Role = Literal["replica", "candidate", "leader"]
 
 
 class Epoch(msgspec.Struct, frozen=True):
-    """One leader's part of a log, like a line in PostgreSQL's timeline history, but with a unique name."""
+    """One leader's section of a log, like a line in PostgreSQL's timeline history, but with a unique name."""
 
     term: int
     leader: str
@@ -20,10 +20,10 @@ History = tuple[Epoch, ...]
 
 
 class Server(msgspec.Struct, frozen=True):
-    """A running server, as its keeper sees it."""
+    """A running server, as its failover agent sees it."""
 
     history: History
-    """That of the leader whose log this server's log is a prefix of. It is stored with the log."""
+    """The history of the leader whose log this server's log is a prefix of. It is stored with the log."""
     lsn: int
     primary: bool = False
     attached: bool = False
@@ -34,31 +34,32 @@ class Server(msgspec.Struct, frozen=True):
 
     @property
     def written(self) -> History:
-        """The epochs of which it has any records."""
+        """The epochs of which the server has any records."""
         return tuple(epoch for epoch in self.history if epoch.start < self.lsn)
 
     @property
     def position(self) -> tuple[int, int]:
-        """Ranks logs: the later leader's is ahead, and of the same leader's the longer."""
+        """The (term, LSN) by which logs are ranked: a later leader's log is ahead, and then the longer."""
         return max((epoch.term for epoch in self.written), default=0), self.lsn
 
 
 class DurableState(msgspec.Struct, frozen=True):
-    """A keeper's promises. They are on disk before anybody hears of them."""
+    """A failover agent's promises. They are on disk before anybody hears of them."""
 
     term: int = 0
     backs: str | None = None
     """The member that it voted for or follows in `term`."""
     suspects: tuple[str, ...] = ()
-    """Who may be leading: the last leader that it followed, and whom it voted for since."""
+    """The members that may be leading: the last leader that it followed, and those it voted for since."""
 
 
 class Report(msgspec.Struct, frozen=True):
-    """The only message: each keeper sends its state to all others, several times a second."""
+    """The only message: each agent sends its state to all others, several times a second."""
 
     member: str
     role: Role
     kept: DurableState
+    """The sender's durable state."""
     server: Server | None
     """None while the server is down."""
     empty: bool

@@ -11,9 +11,9 @@ PostgreSQL replicates, but leaves failover to others. These are the usual ways t
 With `quorum` and `fenced` two invariants hold.
 
 **At most one server is a primary.** A leader's lease counts from its own clock reading that a majority has
-echoed, and lasts two thirds of `after`. Who echoes a reading votes for nobody during the following `after`.
+echoed, and lasts two thirds of `after`. A member that echoes votes for nobody in the following `after`.
 Any two majorities share a member, so the lease has run out before another candidate wins. A server ends its
-own time as primary when the lease runs out, even if its keeper is dead.
+own time as primary when the lease runs out, even if its agent is dead.
 
 **A new leader has every write that a replica acknowledged in time.** A commit is on the leader and on `acks`
 replicas, and an election asks `votes` members:
@@ -49,21 +49,23 @@ from faultlab.systems.postgres.messages import (
 )
 
 LEASE_SHARE: Final = 2 / 3
-"""The lease as a part of `after`. The rest allows for clock drift and for stopping the server."""
+"""The lease as a share of `after`. The rest allows for clock drift and for stopping the server."""
 FRESH_S: Final = 1.0
 """How long a report counts."""
 STUCK_S: Final = 20.0
-"""A replica that is behind and replays nothing for so long lacks log that the leader no longer has."""
+"""A replica that is behind and replays nothing for this long lacks log that the leader no longer has."""
 
 
 def votes_needed(members: int, acks: int) -> int:
-    """A majority that, with synchronous replication, includes a holder of every commit."""
+    """Returns the votes that an election needs: a majority that includes a holder of every synchronous
+    commit.
+    """
     majority = members // 2 + 1
     return max(majority, members - acks) if acks else majority
 
 
 def is_prefix(server: Server, history: History) -> bool:
-    """Whether a settled server's log is the beginning of the log with this later history."""
+    """Returns whether a settled server's log is the beginning of the log with this later history."""
     known = len(server.history)
     return (
         0 < known < len(history) and history[:known] == server.history and server.lsn <= history[known].start
@@ -77,8 +79,8 @@ def _positions(peers: list[Report]) -> dict[str, tuple[int, int]]:
 class Keeper:
     """One member's decisions. Times are seconds on a monotonic clock of its own.
 
-    After each `step` the host stores `kept`, passes `lease_until` on to the server, performs the action, and
-    sends `report` to all others, in this order.
+    After each `step` the host stores `durable`, passes `lease_until` on to the server, performs the action,
+    and sends `report` to all others, in this order.
     """
 
     def __init__(
@@ -91,7 +93,7 @@ class Keeper:
         self.lease_until = -math.inf
         """Until when the server may be a primary."""
         self.fence: Fence | None = None
-        """What must be confirmed by `fenced` before the promotion."""
+        """The members whose end must be confirmed by `confirm_fence` before the promotion."""
         self.resigned_because = ""
         self._members = members
         self._settings = settings
@@ -108,7 +110,7 @@ class Keeper:
         """The server's position, and when it last moved or was up to date."""
 
     def hear(self, report: Report, now: float) -> None:
-        """Takes another keeper's report. Reports may be lost, late and out of order."""
+        """Takes another agent's report. Reports may be lost, late and out of order."""
         self._heard[report.member] = report, now
 
     def fenced(self, fence: Fence) -> None:
@@ -117,7 +119,10 @@ class Keeper:
             self.fence = None
 
     def step(self, now: float, server: Server | None, *, empty: bool = False) -> Action | None:
-        """Decides by what the server is like now, after the last action has ended."""
+        """Returns the server's next action, given its state now that the last action has ended.
+
+        `server` is None while it is down, and `empty` says that the member has no data at all.
+        """
         self._server, self._empty = server, empty
         peers = [report for report, at in self._heard.values() if now - at < FRESH_S]
         if self.role == "replica":
@@ -163,7 +168,11 @@ class Keeper:
         return None
 
     def _without_a_server(self, peers: list[Report], *, lost: bool) -> Action | None:
-        """An empty member votes only for the best log of all. In a new store, the first one creates it."""
+        """Decides for a member whose server is down.
+
+        An empty member votes only for the best log of all. In a new store, the first member creates the
+        database.
+        """
         if not self._empty:
             return None
         if lost and self._settings.by_majority and self._all_logs_known(peers):
@@ -186,7 +195,7 @@ class Keeper:
             self._campaign(now, server, peers, unopposed=False)
 
     def _others_are_empty(self, peers: list[Report]) -> bool:
-        """Whether all other members have reported, and none of them has data."""
+        """Returns whether all other members have reported, and none of them has data."""
         return len(peers) == len(self._members) - 1 and all(peer.empty for peer in peers)
 
     def _back(self, peer: Report) -> None:
@@ -195,6 +204,7 @@ class Keeper:
         self._echo = peer.beat
 
     def _follow(self, now: float, leader: Report) -> Action | None:
+        """Returns the next action that brings the server closer to streaming from `leader`, if any."""
         assert leader.server is not None, "a leader without a server resigns"
         server, history = self._server, leader.server.history
         if server is None or server.lsn != self._progress[0] or server.lsn >= leader.server.lsn:
@@ -212,14 +222,17 @@ class Keeper:
         return Follow(history) if is_prefix(server, history) else Clone(leader.member)
 
     def _goes_first(self, peer: Report) -> bool:
-        """Replicas lose the leader at slightly different times, so half the silence is enough here."""
+        """Returns whether a peer should promote itself before this member does, in the mode `timeout`.
+
+        Replicas lose the leader at slightly different times, so half the silence is enough here.
+        """
         if peer.role == "candidate":
             return True
         waits = peer.role == "replica" and peer.server is not None and peer.silence_s >= self._after_s / 2
         return waits and self._members.index(peer.member) < self._members.index(self.name)
 
     def _vote(self, position: tuple[int, int], peers: list[Report]) -> bool:
-        """Votes for a candidate of a later term whose log reaches `position`."""
+        """Votes for a candidate of a later term whose log reaches `position`. Returns whether it voted."""
         for peer in peers:
             asks = peer.role == "candidate" and peer.kept.term > self.kept.term
             if asks and peer.server is not None and peer.server.position >= position:
@@ -229,7 +242,7 @@ class Keeper:
         return False
 
     def _would_win(self, server: Server, peers: list[Report]) -> bool:
-        """Whether enough members are free to vote, and this one has the most log among them."""
+        """Returns whether enough members are free to vote, and this one has the most log among them."""
         free = [peer for peer in peers if peer.role == "replica" and peer.silence_s >= self._after_s]
         logs = {self.name: server.position} | _positions(free)
         best = max(logs, key=lambda member: (logs[member], -self._members.index(member)))
@@ -237,7 +250,10 @@ class Keeper:
         return best == self.name and (enough or self._all_logs_known(free))
 
     def _all_logs_known(self, peers: list[Report]) -> bool:
-        """A member without data may have lost it, so it votes only for the longest of all logs."""
+        """Returns whether every other member has reported its log's position, or that it is empty.
+
+        A member without data may have lost it, so it votes only for the longest of all logs.
+        """
         return len(_positions(peers)) + sum(peer.empty for peer in peers) == len(self._members) - 1
 
     def _promise(self, term: int, member: str) -> None:
@@ -246,7 +262,9 @@ class Keeper:
     # A candidate collects votes, waits for the fencing, and promotes its server.
 
     def _campaign(self, now: float, server: Server, peers: list[Report], *, unopposed: bool) -> None:
-        terms = [self.kept.term, *(each.term for each in server.history), *(p.kept.term for p in peers)]
+        terms = [self.kept.term]
+        terms += [epoch.term for epoch in server.history]
+        terms += [peer.kept.term for peer in peers]
         self._promise(max(terms) + 1, self.name)
         self.role, self.leader, self._echo = "candidate", None, None
         # Until it has won, this is only the time that it waits for votes.

@@ -1,14 +1,14 @@
-"""The keeper's PostgreSQL server, which runs in another container of the pod under `server.sh`.
+"""The failover agent's PostgreSQL server, which runs in another container of the pod under `server.sh`.
 
 They share the data directory and the run directory, which holds the server's socket and two files:
 
-| file | the keeper writes | the script |
+| file | the agent writes | the script |
 |---|---|---|
 | `order` | `create`, or `clone HOST PORT` | stops the server, does it, deletes the file, starts a standby |
 | `lease` | a serial number, and a time in centiseconds | restarts a primary as a standby when it runs out |
 
 Everything else is SQL. A replica streams through a slot whose name holds the leader's term, so that it gets
-no log from a later term of the same server before its keeper has stored that history.
+no log from a later term of the same server before its agent has stored that history.
 """
 
 import os
@@ -57,12 +57,12 @@ class LocalServer:
         self, member: PeerAddress, members: Sequence[PeerAddress], data_dir: Path, settings: KeeperSettings
     ) -> None:
         self._member = member
-        self._members = {each.name: each for each in members}
+        self._members = {peer.name: peer for peer in members}
         self._retry_s = settings.retry_ms / 1000
         self._run_dir = Path(settings.run_dir)
         self._data = data_dir / "postgres"
         self._history_file = self._data / "faultlab-history.json"
-        """In the server's own directory, so that a clone brings the history that fits it."""
+        """Stored in the server's own directory, so that a clone brings the history that fits it."""
         self._version_file = data_dir / "version"
         self._session: psycopg.AsyncConnection[Any] | None = None
         self._idle_since: tuple[int, float] | None = None
@@ -83,11 +83,11 @@ class LocalServer:
             return ""
 
     def grant(self, seconds: float) -> None:
-        """Lets the server be a primary for so long from now."""
+        """Lets the server be a primary for `seconds` from now."""
         _replace(self._run_dir / "lease", f"{time.monotonic_ns()} {int(max(seconds, 0) * 100)}\n")
 
     async def observe(self) -> Server | None:
-        """Returns None while the script carries out an order."""
+        """Returns the server's state, or None while the script carries out an order."""
         if (self._run_dir / "order").exists():
             await self.close()
             return None
@@ -101,7 +101,7 @@ class LocalServer:
         return Server(history, int(lsn), primary, attached, streaming, settled)
 
     def progress(self, seen: Server) -> Progress:
-        """Describes the server for the lab's page; `seen` is the latest result of `observe`."""
+        """Describes the server for the lab's page. `observed` is the latest result of `observe`."""
         epochs = [None, None, *(f"{epoch.term}/{epoch.leader}" for epoch in seen.history)]
         return Progress(
             self._writes, epochs[-1], epochs[-2], self._writes_at_promotion if seen.primary else None
@@ -134,7 +134,10 @@ class LocalServer:
             await session.close()
 
     def _is_settled(self, lsn: int, received: int, *, idle: bool) -> bool:
-        """Received log that is not replayed is half a record, or it will be read at the next retry."""
+        """Returns whether an idle standby has replayed all that it can.
+
+        Received log that is not replayed is either half a record, or will be read at the next retry.
+        """
         if not idle or (self._idle_since and self._idle_since[0] != lsn):
             self._idle_since = None
             return False

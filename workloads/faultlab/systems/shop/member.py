@@ -52,7 +52,7 @@ class Member(ProtocolRole[DurableState]):
         self.work = WorkLog()
         self.waits_for: set[str] = set()
         """The servers that have not been set up yet."""
-        self._peers = {name for role in ("orders", "coordinator", "projector") for name in self.group[role]}
+        self._peers = {*self.group["orders"], *self.group["coordinator"], *self.group["projector"]}
         self._handlers: dict[type, Callable[[Any], Task | None]] = {Ask: self._serve}
         self._procedures: dict[str, Callable[..., Awaitable[Any]]] = {"idle": self._is_idle}
         self._idle_polls: dict[str, int] = {}
@@ -87,7 +87,7 @@ class Member(ProtocolRole[DurableState]):
         self._handlers[kind] = handler
 
     def offer(self, name: str, procedure: Callable[..., Awaitable[Any]]) -> None:
-        """Lets other members `ask` for a procedure, whose arguments and result are plain values."""
+        """Lets other members call a procedure, whose arguments and result are plain values."""
         self._procedures[name] = procedure
 
     async def execute(self, server: str, command: Any) -> Any:
@@ -100,14 +100,14 @@ class Member(ProtocolRole[DurableState]):
 
     async def insist(self, server: str, command: Any) -> Any:
         """Sends a command until the server answers. It may then have been executed several times."""
-        complained = False
+        reported = False
         while True:
             try:
                 return await self.execute(server, command)
             except Unavailable as error:
-                if not complained:
+                if not reported:
                     self.emit("Retrying", f"will try again: {error}", weight="detail")
-                complained = True
+                reported = True
                 await self.tasks.sleep(self.settings.poll_ms // 2)
 
     async def set_up(self, server: str, command: Any) -> None:
@@ -128,7 +128,7 @@ class Member(ProtocolRole[DurableState]):
         return reply.value
 
     async def reach(self, *moments: str) -> None:
-        """Returns once everything so far is durable, and a fault has had its chance at these moments."""
+        """Returns once everything so far is durable, and a fault has had its chance at these failpoints."""
         for name in moments:
             self.moment(name)
         # The host sends no message, not even this one to itself, before the step is on disk.
@@ -141,11 +141,11 @@ class Member(ProtocolRole[DurableState]):
         self.emit(event, message, facts=facts, detail=msgspec.json.encode(facts).decode(), weight=weight)
 
     def polled(self, duty: str, *, idle: bool) -> None:
-        """Records whether a task found nothing to do. An audit waits until that is so for all of them."""
+        """Records whether a task found nothing to do. An audit waits until all tasks are idle."""
         self._idle_polls[duty] = self._idle_polls.get(duty, 0) + 1 if idle else 0
 
     async def watch_idle(self, duty: str, is_idle: Callable[[], bool]) -> None:
-        """Polls a condition for `polled`, for ever."""
+        """Polls a condition for ever, and passes each result to `record_poll`."""
         while True:
             self.polled(duty, idle=is_idle())
             await self.tasks.sleep(self.settings.poll_ms)

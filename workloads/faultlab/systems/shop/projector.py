@@ -20,7 +20,10 @@ _WAIT_MS: Final = 5000
 
 
 class Projector:
-    """Its table is the mail server's record: the number of confirmations sent for each order."""
+    """Keeps the read model, and mails confirmations.
+
+    Its table is the mail server's record: the number of confirmations sent for each order.
+    """
 
     def __init__(self, member: Member) -> None:
         self._member = member
@@ -52,7 +55,7 @@ class Projector:
             member.report("ModelAt", text, facts, "checkpoint")
 
     def _apply(self, customer: str, order: str, state: str) -> None:
-        """Events may come twice or out of order, so an order only moves forward."""
+        """Moves an order to a later state. Earlier ones are ignored, as events may repeat or be reordered."""
         states = self.model.setdefault(customer, {})
         before = states.get(order)
         if before is None or PROGRESS[state] > PROGRESS[before]:
@@ -64,7 +67,11 @@ class Projector:
             self._member.tasks.wake(("customer", customer))
 
     async def _read(self, customer: str, unseen: list[str], limit: int) -> dict[str, str]:
-        """The orders that a customer has placed and not yet seen are her position in the stream of events."""
+        """Returns the states of a customer's latest `limit` orders, and of the `unseen` ones.
+
+        The orders that a customer has placed and not yet seen are her position in the stream of events. With
+        `wait_for_position` the read waits for them, and raises Unavailable if they do not arrive in time.
+        """
         tasks = self._member.tasks
         position = set(unseen) if self._member.settings.wait_for_position else set()
         deadline_ms = tasks.now_ms + _WAIT_MS
@@ -76,5 +83,6 @@ class Projector:
         return {order: states[order] for order in (*latest, *unseen) if order in states}
 
     async def _books(self, customer: str) -> tuple[dict[str, str], dict[str, int]]:
+        """Returns the state of each of a customer's orders, and the number of mails sent for each."""
         states, table = self.model.get(customer, {}), self._member.table
         return states, {order: table[order] for order in states if order in table}

@@ -1,6 +1,6 @@
 """The shop in the simulator: the real services and protocols, on fake servers.
 
-The promises are the rules of `checker/books.py`, applied once the run is calm, and two more: no transaction
+The invariants are the rules of `checker/books.py`, applied once the run is calm, and two more: no transaction
 stays prepared, and with `waitForPosition` a customer sees her own orders.
 
 A log can lose confirmed messages in a crash. An order that lost one before anybody had handled it may stay
@@ -9,6 +9,7 @@ half done; no other order may.
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence, Set
+from itertools import chain
 from random import Random
 from typing import Any, Final
 
@@ -35,7 +36,7 @@ from .transactions.coordinators import Alive
 _CUSTOMERS: Final = ("ann", "bob", "eve")
 _ITEMS: Final = (*PRICES, *["lamp"] * 6, "piano", "chair")
 _CRASHES: Final = {f"{CRASH_AT}beforeCommit": 1.5, f"{CRASH_AT}unconfirmed": 4.0, f"{CRASH_AT}overtaken": 6.0}
-"""The mean number of crashes at the moments that matter only together, or are seldom reached."""
+"""The mean number of crashes at the failpoints that matter only together, or are seldom reached."""
 _NEED_EVERY_MESSAGE: Final = ("ordersFinished", "shippedIfPaid", "moneyConserved", "stockConserved")
 """The rules that an order breaks by stopping between two steps."""
 _EVENTS: Final = {
@@ -61,7 +62,7 @@ MARKS: Final = {
 
 
 class Promises(Observer):
-    """Collects what customers were told, and audits the books at the end."""
+    """Collects the replies that customers got, and audits the books at the end."""
 
     def configured(self, settings: Any, rules: Mapping[str, str]) -> None:
         del rules
@@ -86,7 +87,10 @@ class Promises(Observer):
                 self.reached(f"doubt ended in {'a commit' if event.facts.committed else 'an abort'}")
 
     def _note_gap(self, member: str, message: Message) -> None:
-        """A gap opens when a message overtakes another. The next fetch shows whether it is still there."""
+        """Tracks a member's gap, which opens when a message overtakes another.
+
+        Its next fetch shows if it closed.
+        """
         if isinstance(message, Moment) and message.name == "overtaken" and self._settings.messages == "log":
             self._with_gap.add(member)
             self.reached("message overtaken")
@@ -96,13 +100,13 @@ class Promises(Observer):
                 self._with_gap.discard(member)
 
     def replied(self, reply: Reply) -> None:
-        command, customer, *arguments = (each.decode() for each in reply.request)
+        command, customer, *arguments = (word.decode() for word in reply.request)
         if command != "ORDERS":
             if reply.result != b"declined":
                 self._told[customer].append(Told(arguments[0], reply.result.decode()))
             return
         states = msgspec.json.decode(reply.result)
-        self._told[customer] += [Told(*each) for each in states.items()]
+        self._told[customer] += [Told(*order_and_state) for order_and_state in states.items()]
         if self._settings.wait_for_position and not states.keys() >= set(arguments):
             self.violated(reply.member, f"ownOrdersSeen: {customer} does not see {arguments[0]}")
 
@@ -118,26 +122,31 @@ class Promises(Observer):
         abandoned = self._abandoned(states)
         audits = _less_stranded_stock(audits, abandoned)
         for name, rule in {**BOOKS, "mailsOnce": mails_once}.items():
-            for problem in (problem for audit in audits for problem in rule(audit)):
+            for problem in chain.from_iterable(map(rule, audits)):
                 if name not in _NEED_EVERY_MESSAGE or problem.order not in abandoned:
                     self.violated("", f"{name}: {problem.text}")
                     return
         if abandoned:
             self.reached("confirmed message lost")
-        if any(effect == "refunded" for audit in audits for _, effect in audit.counts):
+        effects = chain.from_iterable(audit.counts for audit in audits)
+        if any(effect == "refunded" for _, effect in effects):
             self.reached("refunded")
         if any(audit.books.mails for audit in audits):
             self.reached("mailed")
 
     def _abandoned(self, states: Mapping[str, FinalState]) -> set[str]:
-        """The orders of which a log has lost a step. The projector's log carries no steps."""
+        """Returns the orders of which a log has lost a step. The projector's log carries no steps."""
         broker: Any = states["broker-0"].fake if "broker-0" in states else FakeRabbitMQ()
-        return {each.order.id for log, lost in broker.lost.items() if log != "projector" for each in lost}
+        abandoned: set[str] = set()
+        for log, lost in broker.lost.items():
+            if log != "projector":
+                abandoned.update(envelope.order.id for envelope in lost)
+        return abandoned
 
 
 def read_books(states: Mapping[str, FinalState], settings: Settings, customer: str) -> Books:
-    """What an audit would find, read straight from the fake databases and the projector's table."""
-    found = {}
+    """Returns what an audit would find, straight from the fake databases and the projector's table."""
+    found: dict[str, Any] = {}
     for role in SERVICES:
         service, database = service_of(role, settings), states[f"{role}-db-0"].fake
         assert database is not None
@@ -152,12 +161,11 @@ def read_books(states: Mapping[str, FinalState], settings: Settings, customer: s
 
 def _less_stranded_stock(audits: Sequence[Audit], abandoned: Set[str]) -> list[Audit]:
     """Puts back what abandoned orders have reserved and not shipped, so that the rest must still add up."""
-    stranded = sum(
-        row.units * (audit.net(order, "reserved") - audit.net(order, "shipped"))
-        for audit in audits
-        for order, row in audit.orders.items()
-        if order in abandoned
-    )
+    stranded = 0
+    for audit in audits:
+        for order, row in audit.orders.items():
+            if order in abandoned:
+                stranded += row.units * (audit.net(order, "reserved") - audit.net(order, "shipped"))
     return [
         Audit(
             audit.customer, replace(audit.books, units_taken=audit.books.units_taken - stranded), audit.told
@@ -185,7 +193,11 @@ class Customer(Client):
 
 
 def _adjust(rng: Random, options: Options) -> Options:
-    """Every step crosses the network several times, so heavy loss would only make runs long."""
+    """Limits loss, since every step crosses the network several times, and aims crashes at failpoints."""
+    roles_before_actions: dict[str, list[str]] = {}
+    for step in STEPS:
+        for action in (step.action, step.compensation):
+            roles_before_actions[moment_before(action)] = [step.service]
     return replace(
         options,
         network=replace(
@@ -205,11 +217,7 @@ def _adjust(rng: Random, options: Options) -> Options:
                 for name in ("prepared", "decided", "unconfirmed", "stepSent", "refundSent")
             },
             **{name: list(SERVICES) for name in ("beforeCommit", "received", "overtaken")},
-            **{
-                moment_before(action): [step.service]
-                for step in STEPS
-                for action in (step.action, step.compensation)
-            },
+            **roles_before_actions,
             "halfWritten": ["orders"],
         },
     )

@@ -29,7 +29,10 @@ _REPLIES: Final[dict[str, bytes | str]] = {
 
 
 class Transactions(Protocol):
-    """Both return the order's state or a refusal, and raise Unavailable or NoCoordinator."""
+    """Places and cancels orders.
+
+    Both methods return the order's state or a refusal, and raise Unavailable or NoCoordinator.
+    """
 
     async def place(self, order: Order) -> str: ...
 
@@ -53,7 +56,7 @@ class Storefront:
         result: bytes | str = "-ERR write each argument with at most 80 letters, digits and _.:-"
         if all(map(_NAME.fullmatch, request.args)):
             try:
-                result = await self._commands[request.command](*(each.decode() for each in request.args))
+                result = await self._commands[request.command](*(arg.decode() for arg in request.args))
             except NoCoordinator:
                 result = "-TRYAGAIN no coordinator is running; nothing happened"
             except Unavailable as error:
@@ -74,7 +77,9 @@ class Storefront:
         return _reply(await self._transactions.cancel(Order(*rows[0])) if rows else TOO_LATE)
 
     async def _read(self, *arguments: str) -> bytes | str:
-        """The orders after the customer's name are those that she has placed and not yet seen."""
+        """Answers ORDERS. The arguments after the customer's name are orders that she has placed and not yet
+        seen.
+        """
         member, (customer, *unseen) = self._member, arguments
         if not member.settings.read_model:
             rows = await self._database.query(LATEST, customer=customer, limit=_LATEST_ORDERS)
@@ -86,7 +91,7 @@ class Storefront:
         return msgspec.json.encode(states)
 
     async def _audit(self, *arguments: str) -> bytes | str:
-        """Four databases have no common snapshot, so this waits until no member has had work for a while."""
+        """Answers AUDIT once no member has had work for a while, as the databases share no snapshot."""
         member, (customer,) = self._member, arguments
         deadline_ms = member.tasks.now_ms + _AUDIT_WAIT_MS
         while busy := await self._find_busy():
@@ -107,15 +112,21 @@ class Storefront:
 
 def books_of(services: dict[str, Any], projectors: dict[str, Any]) -> Books:
     """Combines the rows and the total of each service with the states and the mails of each projector."""
+    ledger: list[Any] = []
+    for step in STEPS:
+        ledger += services[step.service][0]
+    all_mails: dict[str, int] = {}
+    for _, mails in projectors.values():
+        all_mails.update(mails)
     return msgspec.convert(
         {
             "orders": services["orders"][0],
-            "ledger": [entry for step in STEPS for entry in services[step.service][0]],
+            "ledger": ledger,
             "spent": services["payments"][1],
             "unitsTaken": services["inventory"][1],
             "unitsShipped": services["shipping"][1],
             "readModels": {name: states for name, (states, _) in projectors.items()},
-            "mails": {order: count for _, mails in projectors.values() for order, count in mails.items()},
+            "mails": all_mails,
         },
         Books,
     )

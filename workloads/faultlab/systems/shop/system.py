@@ -100,6 +100,13 @@ def _command(name: str, arity: int, kind: Kind, summary: str) -> tuple[str, Comm
     return name.upper(), Command(CommandSpec(name, arity, kind, summary), ("orders",))
 
 
+def _failpoints_before_actions() -> list[str]:
+    names: list[str] = []
+    for step in STEPS:
+        names += [moment_before(step.action), moment_before(step.compensation)]
+    return names
+
+
 SYSTEM = HostedSystem(
     name="shop",
     roles={role: partial(_assemble, role) for role in (*SERVICES, "coordinator", "projector")},
@@ -130,18 +137,16 @@ SYSTEM = HostedSystem(
     settings=Settings,
     check_settings=_check_settings,
     moments=(
-        *(
-            "prepared",
-            "decided",
-            "unconfirmed",
-            "beforeCommit",
-            "stepSent",
-            "refundSent",
-            "received",
-            "overtaken",
-            "halfWritten",
-        ),
-        *(moment_before(action) for step in STEPS for action in (step.action, step.compensation)),
+        "prepared",
+        "decided",
+        "unconfirmed",
+        "beforeCommit",
+        "stepSent",
+        "refundSent",
+        "received",
+        "overtaken",
+        "halfWritten",
+        *_failpoints_before_actions(),
     ),
     patience_s=5.0,
     slow_links=True,

@@ -81,7 +81,7 @@ class Tasks:
                 heapq.heappush(self._timers, (self.now_ms + wait.timeout_ms, next(self._order), wait))
 
     def _drop_unstarted(self) -> None:
-        """An error ends the member, and Python would warn of each task that never had its turn."""
+        """Closes the tasks that never started, of which Python would warn when an error ends the member."""
         while self._runnable:
             task, _ = self._runnable.popleft()
             if inspect.getcoroutinestate(task) == inspect.CORO_CREATED:

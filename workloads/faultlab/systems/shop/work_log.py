@@ -1,4 +1,4 @@
-"""Sums up a member's steps and messages once a second, for the page's pictures. No protocol reads it."""
+"""Sums up a member's steps and messages once a second, for the page's diagrams. No protocol reads it."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -12,11 +12,11 @@ from .tasks import TICK_MS
 
 _TICKS_PER_SUMMARY: Final = 1000 // TICK_MS
 _MOST_STEPS: Final = 100
-"""In one summary. Further ones are only counted."""
+"""The limit on the steps in one summary. Further ones are only counted."""
 
 
 class WorkLog:
-    """What has not been summed up yet is lost in a crash."""
+    """Collects a member's work for the next summary. What has not been summed up yet is lost in a crash."""
 
     def __init__(self) -> None:
         self._offset: int | None = None
@@ -65,7 +65,7 @@ class WorkLog:
         work = Work(
             tuple(self._steps), self._skipped, dict(self._published), self._taken, self._offset, keeps_up
         )
-        is_news = work.steps or work.published or work.taken or (self._was_busy and keeps_up)
+        worth_reporting = work.steps or work.published or work.taken or (self._was_busy and keeps_up)
         self._was_busy = bool(work.taken) or (self._was_busy and not keeps_up)
         self._begin()
-        return work if is_news else None
+        return work if worth_reporting else None

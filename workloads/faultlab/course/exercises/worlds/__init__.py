@@ -1,1 +1,1 @@
-"""The small worlds in which exercises run; `world.py` says what one is."""
+"""The harnesses in which exercises run. `harness.py` has their base classes."""

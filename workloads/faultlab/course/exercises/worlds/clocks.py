@@ -1,4 +1,4 @@
-"""Three processes with the lab's logical clocks. The world knows by itself which event led to which."""
+"""Three processes with the lab's logical clocks. The harness itself tracks which event led to which."""
 
 from collections.abc import Callable
 from random import Random
@@ -38,7 +38,7 @@ class _Clocks(World):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
-        moves = []
+        moves: list[Move] = []
         for kind in rng.choices(("work", "send", "receive"), (1, 3, 4), k=20):
             member, other = rng.sample(_NAMES, 2)
             moves.append(Move(kind, member, other, rng.randrange(2)))
@@ -46,25 +46,25 @@ class _Clocks(World):
 
     def play(self, move: Move) -> None:
         member, clocks = move.member, self.clocks[move.member]
-        waiting = [each for each in self._in_flight if each[0] == member]
+        waiting = [pending for pending in self._in_flight if pending[0] == member]
         if move.kind == "work":
             clocks.tick()
-            event, did = self._record(member), "does some work"
+            event, action = self._record(member), "does some work"
         elif move.kind == "send":
             carried = clocks.tick()
-            event, did = self._record(member), f"sends a message to {move.other}"
+            event, action = self._record(member), f"sends a message to {move.other}"
             self._in_flight.append((move.other, event, carried))
         elif waiting:
             _, sent, carried = message = waiting[move.number % len(waiting)]
             self._in_flight.remove(message)
             clocks.receive(carried)
             self._pasts[member] |= sent.causes | {sent.name}
-            event, did = self._record(member), f"receives the message of {sent.name}"
+            event, action = self._record(member), f"receives the message of {sent.name}"
             self.arrow(sent.stamp.host, member, self.time(sent.stamp))
         else:
             return
         self.check(event)
-        self.end_step(f"{member} {did}. That is event {event.name}, with {self.time(event.stamp)}.")
+        self.end_step(f"{member} {action}. That is event {event.name}, with {self.time(event.stamp)}.")
 
     def members(self) -> list[Member]:
         return [
@@ -72,7 +72,7 @@ class _Clocks(World):
         ]
 
     def time(self, stamp: Stamp) -> str:
-        """Returns the clock that the exercise is about, in words."""
+        """Formats the reading of the clock that the exercise is about."""
         raise NotImplementedError
 
     def check(self, event: _Event) -> None:
@@ -96,15 +96,15 @@ class LamportClocks(_Clocks):
     def check(self, event: _Event) -> None:
         if not event.causes:
             return
-        causes = [each for each in self.events if each.name in event.causes]
-        latest = max(causes, key=lambda each: each.stamp.lamport)
+        causes = [earlier for earlier in self.events if earlier.name in event.causes]
+        latest = max(causes, key=lambda cause: cause.stamp.lamport)
         now, then = event.stamp.lamport, latest.stamp.lamport
         if now <= then:
-            what = f"{latest.name} led to {event.name}, but their times are {then} and {now}."
-            self.violated(_CLOCK_CONDITION, what, event.stamp.host)
+            description = f"{latest.name} led to {event.name}, but their times are {then} and {now}."
+            self.violated(_CLOCK_CONDITION, description, event.stamp.host)
         elif now > then + 1:
-            what = f"{event.name} has time {now}, though nothing that led to it has more than {then}."
-            self.violated(_NO_JUMPS, what, event.stamp.host)
+            description = f"{event.name} has time {now}, though nothing that led to it has more than {then}."
+            self.violated(_NO_JUMPS, description, event.stamp.host)
 
 
 class VectorClocks(_Clocks):
@@ -119,14 +119,19 @@ class VectorClocks(_Clocks):
             self._compare(event, earlier)
 
     def _compare(self, first: _Event, second: _Event) -> None:
-        said = first.stamp.happened_before(second.stamp)
-        if said == (first.name in second.causes):
+        claims_before = first.stamp.happened_before(second.stamp)
+        if claims_before == (first.name in second.causes):
             return
-        one, other = (f"{each.name} {self.time(each.stamp)}" for each in (first, second))
+        first_text, second_text = (f"{event.name} {self.time(event.stamp)}" for event in (first, second))
         if first is second:
-            what = f"Your code says that {one} happened before itself."
-        elif said:
-            what = f"Your code says that {one} happened before {other}, but nothing leads from it to there."
+            description = f"Your code says that {first_text} happened before itself."
+        elif claims_before:
+            description = (
+                f"Your code says that {first_text} happened before {second_text}, "
+                "but nothing leads from it to there."
+            )
         else:
-            what = f"Your code denies that {one} happened before {other}, but it led there."
-        self.violated(_CAUSALITY, what, first.stamp.host, second.stamp.host)
+            description = (
+                f"Your code denies that {first_text} happened before {second_text}, but it led there."
+            )
+        self.violated(_CAUSALITY, description, first.stamp.host, second.stamp.host)

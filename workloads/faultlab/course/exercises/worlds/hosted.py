@@ -1,4 +1,4 @@
-"""Hosts the members of a `HostedSystem` for a world. Their disks sync at once."""
+"""Hosts the members of a `HostedSystem` in a harness. Their disks sync at once."""
 
 from collections.abc import Callable, Mapping
 from random import Random
@@ -14,7 +14,10 @@ CLIENT: Final = "client"
 
 
 class Hosted(Network):
-    """Messages between members wait for a move. Those to the sender itself or to a client do not."""
+    """A harness for a hosted protocol.
+
+    Messages between members wait for a move. Those to the sender itself or to a client arrive at once.
+    """
 
     def __init__(
         self, forget: Callable[[], None], system: HostedSystem, group: Group, settings: Mapping[str, Any]
@@ -22,7 +25,9 @@ class Hosted(Network):
         super().__init__(forget)
         self._system, self._group = system, group
         self._settings = system.settings(**settings)
-        self._roles = {name: role for role in system.roles for name in group[role]}
+        self._roles: dict[str, str] = {}
+        for role in system.roles:
+            self._roles.update(dict.fromkeys(group[role], role))
         self.states: dict[str, Any] = dict.fromkeys(self._roles, system.first)
         """What each member has made durable, besides its table."""
         self._tables: dict[str, Table[Any, Any]] = {name: Table() for name in self._roles}

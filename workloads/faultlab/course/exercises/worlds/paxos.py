@@ -1,7 +1,7 @@
 """Two proposers compete for the acceptors. Each of their messages may arrive, come late, or be lost."""
 
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from random import Random
 from typing import ClassVar, Final
 
@@ -16,7 +16,10 @@ from .world import Disaster, Invariant, Move
 _VALUES: Final = {"P1": "red", "P2": "blue"}
 _MAX_TIMEOUT_TICKS: Final = 20
 _CALM_BALLOTS: Final = 2
-"""The first may be refused, which tells the proposer how high to go."""
+"""The ballots that a proposer without a rival gets.
+
+The first may be refused, which shows it how high to go.
+"""
 _AGREEMENT: Final = Invariant("agreement", "Once a value is chosen, no other ever is.")
 _VALIDITY: Final = Invariant("validity", "Only a value that somebody proposed can be chosen.")
 _LIVENESS: Final = Invariant(
@@ -49,16 +52,16 @@ class ThreeAcceptors(Hosted):
         late: list[Move] = []
         reached: list[str] = []
         proposer = rng.choice(("P1", "P1", "P2"))
-        for turn in range(rng.choice((3, 3, 4))):
-            asked = rng.sample(cls.acceptors, len(cls.acceptors))
+        for ballot_number in range(rng.choice((3, 3, 4))):
+            candidates = rng.sample(cls.acceptors, len(cls.acceptors))
             if rng.random() < 0.6:
                 # As few as possible of those that know the previous ballot's value.
-                asked.sort(key=reached.__contains__)
-            reached = rng.sample(asked[:majority], majority)
-            moves += [Move("begin", proposer), *(Move("prepare", proposer, each) for each in reached)]
-            if rng.random() < (0.6 if turn == 0 else 0.1):
+                candidates.sort(key=reached.__contains__)
+            reached = rng.sample(candidates[:majority], majority)
+            moves += [Move("begin", proposer), *(Move("prepare", proposer, acceptor) for acceptor in reached)]
+            if rng.random() < (0.6 if ballot_number == 0 else 0.1):
                 reached.pop()  # Too few accept, so that the acceptors come to differ.
-            accepts = [Move("accept", proposer, each) for each in reached]
+            accepts = [Move("accept", proposer, acceptor) for acceptor in reached]
             if not late and rng.random() < 0.25:
                 late = accepts  # They come only when the rival has prepared the next ballot.
             else:
@@ -75,7 +78,9 @@ class ThreeAcceptors(Hosted):
             self._begin(move.member)
             return
         kind = Prepare if move.kind == "prepare" else Accept
-        if waiting := [each for each in self.waiting(move.member, move.other) if isinstance(each, kind)]:
+        if waiting := [
+            message for message in self.waiting(move.member, move.other) if isinstance(message, kind)
+        ]:
             self.exchange(waiting[-1])
 
     def finish(self) -> None:
@@ -107,8 +112,10 @@ class ThreeAcceptors(Hosted):
     def answered(self, answer: Answer) -> None:
         self._unanswered.discard(answer.sender)
         if answer.result is None:
-            what = f"{answer.sender} has a majority's promises and a value of its own, but proposes nothing."
-            self.violated(_LIVENESS, what, answer.sender)
+            description = (
+                f"{answer.sender} has a majority's promises and a value of its own, but proposes nothing."
+            )
+            self.violated(_LIVENESS, description, answer.sender)
 
     def label(self, message: Message) -> str:
         match message:
@@ -153,8 +160,10 @@ class ThreeAcceptors(Hosted):
         if _text(value) not in _VALUES.values():
             self.violated(_VALIDITY, f"“{_text(value)}” is chosen, which nobody proposed.", *voters)
         elif self._chosen not in (None, value):
-            what = f"Two values are chosen: first {_text(self._chosen or b'')}, and now {_text(value)}."
-            self.violated(_AGREEMENT, what, *voters)
+            description = (
+                f"Two values are chosen: first {_text(self._chosen or b'')}, and now {_text(value)}."
+            )
+            self.violated(_AGREEMENT, description, *voters)
         self._chosen = value
 
 
@@ -166,10 +175,12 @@ class FiveAcceptors(ThreeAcceptors):
 
 
 def _overlapped(moves: list[Move], rng: Random) -> list[Move]:
-    """Lets both proposers work at once: each keeps its own order, and chance says whose turn it is."""
-    own = {proposer: iter([move for move in moves if move.member == proposer]) for proposer in _VALUES}
-    turns = rng.sample([move.member for move in moves], len(moves))
-    return [next(own[proposer]) for proposer in turns]
+    """Interleaves the two proposers' moves at random. Each proposer keeps its own order."""
+    remaining: dict[str, Iterator[Move]] = {}
+    for name in _VALUES:
+        remaining[name] = iter([move for move in moves if move.member == name])
+    order = rng.sample([move.member for move in moves], len(moves))
+    return [next(remaining[proposer]) for proposer in order]
 
 
 def _ballot(ballot: Ballot) -> str:

@@ -32,7 +32,7 @@ _LIVENESS: Final = Invariant("liveness", "Any majority whose messages arrive ele
 
 
 class _Cores(Network):
-    """No pre-vote, and one write in each append, as in the paper's figures."""
+    """Runs Raft without pre-vote and with one write in each append, as in the paper's figures."""
 
     opening = "Three members start with empty logs. A message that you do not see arrive is lost."
 
@@ -44,7 +44,7 @@ class _Cores(Network):
         self._cores = {name: self._start(name) for name in _NAMES}
         self._leaders: dict[int, str] = {}
         self._committed: dict[int, tuple[Entry, int]] = {}
-        """By index: the entry, and the term in which it was committed."""
+        """Maps an index to its entry and the term in which that was committed."""
         self._down = ""
 
     def play(self, move: Move) -> None:
@@ -52,8 +52,10 @@ class _Cores(Network):
         if move.kind == "stand":
             self._stand(name, overtakes=bool(move.number))
         elif move.kind == "vote":
-            if asked := [each for each in self.waiting(name, move.other) if isinstance(each, VoteRequest)]:
-                self.exchange(asked[-1])
+            if requests := [
+                message for message in self.waiting(name, move.other) if isinstance(message, VoteRequest)
+            ]:
+                self.exchange(requests[-1])
         elif move.kind == "write" and core.role == "leader":
             self._write(name)
         elif move.kind == "replicate":
@@ -98,7 +100,7 @@ class _Cores(Network):
         return "refused"
 
     def members(self) -> list[Member]:
-        members = []
+        members: list[Member] = []
         for name, core in self._cores.items():
             terms = [str(entry.term) for entry in self._logs[name]]
             if core.commit:
@@ -128,20 +130,20 @@ class _Cores(Network):
         return Raft(config, self._hard_states[name], first, list(self._logs[name]), self._rng, lambda: 0)
 
     def _stand(self, name: str, *, overtakes: bool) -> None:
-        """Lets a member's election timer expire: once, or until its term is the highest of all."""
+        """Lets a member's election timer expire once or, with `overtakes`, until its term is the highest."""
         restarts = self._cores[name].role == "leader"
         if restarts:
             self._cores[name] = self._start(name)
         core = self._cores[name]
         before = core.term
-        term = 1 + (max(each.term for each in self._cores.values()) if overtakes else before)
+        term = 1 + (max(other.term for other in self._cores.values()) if overtakes else before)
         while core.term < term:
             core.tick()
         self.in_flight = [message for message in self.in_flight if message.sender != name]
         self._flush(name)
         times = {1: "", 2: " twice"}.get(term - before, f" {term - before} times")
-        did = f"crashes, restarts, times out{times}" if restarts else f"times out{times}"
-        self.end_step(f"{name} {did} and stands for election in term {term}.")
+        action = f"crashes, restarts, times out{times}" if restarts else f"times out{times}"
+        self.end_step(f"{name} {action} and stands for election in term {term}.")
 
     def _write(self, leader: str) -> int:
         index, _ = self._cores[leader].propose([b"write"])
@@ -150,10 +152,10 @@ class _Cores(Network):
         return index
 
     def _replicate(self, leader: str, follower: str, entries: int) -> None:
-        """One step: appends and their answers go back and forth until the follower has taken so many."""
+        """Exchanges appends and replies in one step, until the follower has stored `entries` appends."""
         stored, answer = 0, None
         for _ in range(_MAX_EXCHANGES):
-            appends = [each for each in self.waiting(leader, follower) if isinstance(each, Append)]
+            appends = [message for message in self.waiting(leader, follower) if isinstance(message, Append)]
             if stored == entries or not appends:
                 break
             self.in_flight.remove(appends[0])
@@ -171,11 +173,14 @@ class _Cores(Network):
             self.end_step(f"{follower} refuses entries from {leader}.")
 
     def _flush(self, name: str) -> None:
+        """Does a core's pending work: stores its state and entries, queues its messages, and checks
+        invariants.
+        """
         core, log, commit = self._cores[name], self._logs[name], len(self._committed)
         while core.has_ready():
             if core.commit > core.last_index:
-                what = f"{name} commits entry {core.commit}, but its log ends at {core.last_index}."
-                raise Disaster(_COMMITMENT, what, name)
+                description = f"{name} commits entry {core.commit}, but its log ends at {core.last_index}."
+                raise Disaster(_COMMITMENT, description, name)
             ready = core.ready()
             self._hard_states[name] = ready.hard_state or self._hard_states[name]
             if ready.entries:
@@ -197,8 +202,10 @@ class _Cores(Network):
             )
         for entry, committed_in in self._committed.values():
             if committed_in < term and entry not in self._logs[name]:
-                what = f"{name} leads without entry {entry.index} of term {entry.term}, which was committed."
-                self.violated(_COMPLETENESS, f"{what} It will erase that entry everywhere.", name)
+                description = (
+                    f"{name} leads without entry {entry.index} of term {entry.term}, which was committed."
+                )
+                self.violated(_COMPLETENESS, f"{description} It will erase that entry everywhere.", name)
 
     def _commit(self, name: str, entry: Entry) -> None:
         if entry.index not in self._committed:
@@ -215,22 +222,22 @@ class Elections(_Cores):
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
         first, second, third = rng.sample(_NAMES, 3)
-        moves = []
+        moves: list[Move] = []
         if rng.random() < 0.15:
-            # Two stand at the same time, and each asks everybody.
-            asked = [(first, second), (first, third), (second, first), (second, third)]
+            # Two campaign at the same time, and each asks everybody.
+            requests = [(first, second), (first, third), (second, first), (second, third)]
             moves += [Move("stand", first), Move("stand", second)]
-            moves += [Move("vote", *pair) for pair in rng.sample(asked, len(asked))]
+            moves += [Move("vote", *pair) for pair in rng.sample(requests, len(requests))]
         # The first leader mostly writes much and alone, and the second little, with a majority.
-        for leader, most_writes, replicates in ((first, 3, 0.4), (second, 1, 0.7), (first, 0, 0.0)):
+        for leader, max_writes, replication_chance in ((first, 3, 0.4), (second, 1, 0.7), (first, 0, 0.0)):
             voters = [name for name in (third, first, second) if name != leader]
             moves.append(Move("stand", leader, number=int(rng.random() < 0.8)))
             moves += [Move("vote", leader, voter) for voter in voters[: rng.choice((1, 1, 2))]]
-            moves += [Move("write", leader)] * rng.randint(0, most_writes)
+            moves += [Move("write", leader)] * rng.randint(0, max_writes)
             if leader == first and rng.random() < 0.25:
                 # The second gets the same last term as the others, but fewer entries.
                 moves += [Move("replicate", first, second, 1), Move("replicate", first, third, 4)]
-            elif rng.random() < replicates:
+            elif rng.random() < replication_chance:
                 moves.append(Move("replicate", leader, rng.choice((third, *voters)), rng.randint(1, 4)))
         if rng.random() < 0.4:
             del moves[rng.randrange(len(moves) // 2, len(moves)) :]
@@ -245,11 +252,11 @@ class Commits(_Cores):
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
         *rivals, third = rng.sample(_NAMES, 3)
-        moves = []
-        for turn in range(4):
-            leader, rival = rivals[turn % 2], rivals[1 - turn % 2]
+        moves: list[Move] = []
+        for round_number in range(4):
+            leader, rival = rivals[round_number % 2], rivals[1 - round_number % 2]
             moves += [Move("stand", leader, number=1), Move("vote", leader, third)]
             moves += [Move("write", leader)] * rng.choice((0, 1, 1))
-            if rng.random() < (0.2 if turn < 2 else 0.9):
+            if rng.random() < (0.2 if round_number < 2 else 0.9):
                 moves.append(Move("replicate", leader, rng.choice((third, third, rival)), rng.randint(1, 3)))
         return [*moves, Move("crash", rng.choice(_NAMES))]

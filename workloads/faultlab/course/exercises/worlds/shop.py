@@ -17,7 +17,7 @@ from .hosted import CLIENT, Hosted
 from .world import Disaster, Invariant, Move, listed
 
 _MAX_CALLS: Final = 200
-"""To the servers, in one move."""
+"""The limit on calls to the servers in one move."""
 _ATOMICITY: Final = Invariant("atomicity", "Either all participants commit a transaction, or none does.")
 _COMMITS: Final = Invariant("liveness", "A transaction on which all vote yes in time is committed.")
 _AT_MOST_ONCE: Final = Invariant("effects once", "A message takes effect once, however often it comes.")
@@ -43,7 +43,7 @@ class _Shop(Hosted):
             self._pending.append(message)
 
     def work_off(self) -> None:
-        """Lets the servers answer, and delivers the messages that the picture leaves out."""
+        """Lets the servers answer, and delivers the messages that the diagram leaves out."""
         for _ in range(_MAX_CALLS):
             if not self._pending:
                 return
@@ -72,7 +72,7 @@ class TwoPhaseCommit(_Shop):
     seeds = 40
     opening = "An order must be recorded, reserved, paid and shipped: by all four services, or by none."
     _ORDERS: Final = (("lamp", 1), ("vase", 1), ("piano", 1), ("chair", 3))
-    """One that all accept, and one each that inventory, payments and shipping refuse."""
+    """An order that all accept, and one each that inventory, payments and shipping refuse."""
     _TIMEOUT_TICKS: Final = 2
 
     def __init__(self, forget: Callable[[], None]) -> None:
@@ -89,7 +89,8 @@ class TwoPhaseCommit(_Shop):
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
         moves = [Move("order", number=rng.choice((0, 0, 0, 1, 2, 3)))]
-        return moves + [Move("lose", each) for each in rng.sample(SERVICES, rng.choice((0, 0, 1, 1, 1, 4)))]
+        unreached = rng.sample(SERVICES, rng.choice((0, 0, 1, 1, 1, 4)))
+        return moves + [Move("lose", service) for service in unreached]
 
     def play(self, move: Move) -> None:
         if move.kind == "order":
@@ -166,7 +167,7 @@ class TwoPhaseCommit(_Shop):
 
 
 class IdempotentConsumer(_Shop):
-    """The payments service gets messages twice, and crashes at the worst moments."""
+    """The payments service gets messages twice, and crashes at the worst times."""
 
     seeds = 40
     opening = "The payments service takes messages from a broker. Ann's two orders are each for one lamp."
@@ -210,10 +211,10 @@ class IdempotentConsumer(_Shop):
             self.start("payments")
             self._consume(f"{action} {order}", f"The service restarts, and gets “{action} {order}” again.")
         if not self._ledger()[order, self._EFFECTS[action]]:
-            what = (
+            description = (
                 f"The service is done with “{action} {order}”, but {order} was never {self._EFFECTS[action]}."
             )
-            raise Disaster(_AT_LEAST_ONCE, what, "payments")
+            raise Disaster(_AT_LEAST_ONCE, description, "payments")
         self._check_account()
 
     def execute(self, call: Call) -> Message | None:
@@ -248,8 +249,8 @@ class IdempotentConsumer(_Shop):
         due = PRICES["lamp"] * (effects.count("charged") - effects.count("refunded"))
         ((paid,),) = self.query("payments", "SELECT 0 - coalesce(sum(balance), 0) FROM accounts")
         if paid != due:
-            what = f"The ledger says that Ann has paid ${due}, but her account says ${paid}."
-            raise Disaster(_ALL_EFFECTS, what, "database")
+            description = f"The ledger says that Ann has paid ${due}, but her account says ${paid}."
+            raise Disaster(_ALL_EFFECTS, description, "database")
 
     def _crash(self, when: str) -> None:
         self._is_down = True

@@ -18,7 +18,7 @@ from .world import Disaster, Invariant, Move, listed
 _NAMES: Final = ("A", "B", "C")
 _KEY: Final = "x"
 _VALUES: Final = ("red", "blue", "pink", "gray", "teal", "gold")
-"""In no alphabetical order, so that comparing values cannot stand in for comparing times."""
+"""The values are not in alphabetical order, so that comparing them cannot replace comparing times."""
 _FRESH_READS: Final = Invariant(
     "fresh reads", "A read sees every write that was acknowledged before it began."
 )
@@ -68,15 +68,15 @@ class QuorumReads(_Replicas):
     def __init__(self, forget: Callable[[], None]) -> None:
         super().__init__(forget, write_quorum=2)
         self._written: dict[int, str] = {0: "nothing"}
-        """By timestamp."""
+        """The written values by timestamp."""
         self._acknowledged = 0
         self._writes: dict[str, int] = {}
         self._reads: dict[str, tuple[str, int]] = {}
-        """For each open read, its coordinator and the latest write that was acknowledged when it began."""
+        """Maps each open read to its coordinator and the latest write that was acknowledged when it began."""
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
-        moves = []
+        moves: list[Move] = []
         for kind in rng.choices(("SET", "DEL", "GET"), (4, 1, 4), k=len(_VALUES)):
             coordinator, other, third = rng.sample(_NAMES, 3)
             moves += [Move(kind, coordinator), Move("deliver", coordinator, other)]
@@ -97,10 +97,10 @@ class QuorumReads(_Replicas):
                 self.clock_us,
                 value[0] if value else "deleted",
             )
-            wish = f"set x to {value[0]}" if value else "delete x"
-            self.arrow(CLIENT, move.member, wish)
+            request_text = f"set x to {value[0]}" if value else "delete x"
+            self.arrow(CLIENT, move.member, request_text)
             self.request(client, move.member, move.kind, _KEY, *value)
-            self.end_step(f"At time {self.clock_us} the client asks {move.member} to {wish}.")
+            self.end_step(f"At time {self.clock_us} the client asks {move.member} to {request_text}.")
 
     def finish(self) -> None:
         self.in_flight.clear()
@@ -109,8 +109,8 @@ class QuorumReads(_Replicas):
             self._read(coordinator)
             self.exchange(self.waiting(coordinator, other)[-1])
             if self._reads:
-                what = f"{coordinator} has its own reply and {other}'s, but the client gets no answer."
-                raise Disaster(_AVAILABLE, what, coordinator)
+                description = f"{coordinator} has its own reply and {other}'s, but the client gets no answer."
+                raise Disaster(_AVAILABLE, description, coordinator)
 
     def answered(self, answer: Answer) -> None:
         if answer.to in self._writes:
@@ -119,13 +119,15 @@ class QuorumReads(_Replicas):
             self.say("The write is acknowledged.")
             return
         coordinator, required = self._reads.pop(answer.to)
-        shown = "nothing" if answer.result is None else answer.result.decode(errors="replace")[:20]
-        self.arrow(answer.sender, CLIENT, shown)
-        self.say(f"The client reads {shown}.")
+        value_read = "nothing" if answer.result is None else answer.result.decode(errors="replace")[:20]
+        self.arrow(answer.sender, CLIENT, value_read)
+        self.say(f"The client reads {value_read}.")
         allowed = [value for timestamp, value in self._written.items() if timestamp >= required]
-        if shown not in [value.replace("deleted", "nothing") for value in allowed]:
-            what = f"The client reads {shown}, though it had been told that x is {self._written[required]}."
-            self.violated(_FRESH_READS, what, coordinator)
+        if value_read not in [value.replace("deleted", "nothing") for value in allowed]:
+            description = (
+                f"The client reads {value_read}, though it had been told that x is {self._written[required]}."
+            )
+            self.violated(_FRESH_READS, description, coordinator)
 
     def _read(self, coordinator: str) -> None:
         client = self.new_client()
@@ -148,7 +150,7 @@ class Convergence(_Replicas):
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
-        moves = []
+        moves: list[Move] = []
         for _ in range(rng.randint(2, 4)):
             moves.append(Move("write", rng.choice(_NAMES), number=rng.randint(1, 2)))
             for _ in range(rng.randrange(3)):
@@ -183,8 +185,8 @@ class Convergence(_Replicas):
             latest = max(timestamp for timestamp, _ in self._writes)
             kept = copies["A"].versions[-1]
             if kept.timestamp != latest or (kept.timestamp, kept.value) not in self._writes:
-                what = f"All replicas keep {_record(copies['A'])}, but the last write was at {latest}."
-                raise Disaster(_LAST_WRITER, what, *_NAMES)
+                description = f"All replicas keep {_record(copies['A'])}, but the last write was at {latest}."
+                raise Disaster(_LAST_WRITER, description, *_NAMES)
 
 
 class CausalDelivery(Hosted):
@@ -196,12 +198,12 @@ class CausalDelivery(Hosted):
     def __init__(self, forget: Callable[[], None]) -> None:
         super().__init__(forget, MULTILEADER, {"site": _NAMES}, {"delivery": "causal"})
         self._causes: dict[int, set[int]] = {}
-        """For each post, those that its site showed when it was written."""
+        """Maps each post to the posts that its site showed when it was written."""
         self._shown: dict[str, set[int]] = {name: set() for name in _NAMES}
 
     @classmethod
     def schedule(cls, rng: Random) -> list[Move]:
-        moves = []
+        moves: list[Move] = []
         for _ in range(5):
             author = rng.choice(_NAMES)
             # A site's clock may be far ahead of the others', so that a timestamp alone says little.
@@ -209,7 +211,12 @@ class CausalDelivery(Hosted):
             for _ in range(rng.randrange(4)):
                 sender = rng.choice((author, rng.choice(_NAMES)))
                 moves.append(
-                    Move("deliver", sender, rng.choice([n for n in _NAMES if n != sender]), rng.randrange(2))
+                    Move(
+                        "deliver",
+                        sender,
+                        rng.choice([name for name in _NAMES if name != sender]),
+                        rng.randrange(2),
+                    )
                 )
         return moves
 
@@ -221,25 +228,29 @@ class CausalDelivery(Hosted):
             self.end_step(
                 f"Somebody at {move.member} {f'reads {_posts(seen)} and ' if seen else ''}writes post {post}."
             )
-        elif waiting := [each for each in self.waiting(move.member, move.other) if isinstance(each, Batch)]:
+        elif waiting := [
+            message for message in self.waiting(move.member, move.other) if isinstance(message, Batch)
+        ]:
             self.exchange(waiting[-1 if move.number else 0])
 
     def finish(self) -> None:
         self.deliver_all()
-        for name, shown in self._shown.items():
-            if missing := self._causes.keys() - shown:
+        for name, visible in self._shown.items():
+            if missing := self._causes.keys() - visible:
                 raise Disaster(
                     _DELIVERY, f"Nothing is on its way any more, but {name} lacks {_posts(missing)}.", name
                 )
 
     def observe(self, name: str, ready: Ready) -> None:
         del ready
-        shown = {int(key) for key, item in self.running[name].items.items() if item.registers}
-        for post in sorted(shown - self._shown[name]):
-            if missing := self._causes[post] - shown:
-                what = f"{name} shows post {post} without {_posts(missing)}, which its author had read."
-                self.violated(_CAUSALITY, what, name)
-        self._shown[name] = shown
+        visible = {int(key) for key, stored in self.running[name].items.items() if stored.registers}
+        for post in sorted(visible - self._shown[name]):
+            if missing := self._causes[post] - visible:
+                description = (
+                    f"{name} shows post {post} without {_posts(missing)}, which its author had read."
+                )
+                self.violated(_CAUSALITY, description, name)
+        self._shown[name] = visible
 
     def label(self, message: Any) -> str:
         return (
@@ -248,8 +259,10 @@ class CausalDelivery(Hosted):
 
     def members(self) -> list[Member]:
         return [
-            Member(name=name, role="site", caption=f"shows {' '.join(map(str, sorted(shown))) or 'nothing'}")
-            for name, shown in self._shown.items()
+            Member(
+                name=name, role="site", caption=f"shows {' '.join(map(str, sorted(visible))) or 'nothing'}"
+            )
+            for name, visible in self._shown.items()
         ]
 
 

@@ -2,7 +2,7 @@
 
 A run of `faultlab sim` stays hundreds of messages long when it is shrunk, because time drives it. Here a list
 of moves does, and a message arrives only if a move says so. What shrinking leaves is therefore the disaster
-and nothing else, and each move is one step of its picture.
+and nothing else, and each move is one step of its diagram.
 """
 
 from collections.abc import Callable, Iterable
@@ -18,7 +18,7 @@ _MAX_WAVES: Final = 30
 
 
 class Move(NamedTuple):
-    """One thing that the scheduler does. Each world has its own kinds."""
+    """One action of the scheduler. Each harness has its own kinds."""
 
     kind: str
     member: str = ""
@@ -40,7 +40,7 @@ class Disaster(Exception):
 
 
 class World:
-    """One run. `play` and `finish` raise Disaster."""
+    """One run of an exercise. `play` and `finish` raise Disaster."""
 
     seeds: ClassVar[int]
     """How many schedules an answer must survive."""
@@ -66,10 +66,13 @@ class World:
         raise NotImplementedError
 
     def finish(self) -> None:
-        """Lets the network work, and checks what must hold in the end. Refusing everything fails here."""
+        """Lets the network work, and checks what must be true in the end.
+
+        Code that refuses everything fails here.
+        """
 
     def members(self) -> list[Member]:
-        """Returns the picture of this moment."""
+        """Returns the members' current state for the diagram."""
         raise NotImplementedError
 
     @property
@@ -77,14 +80,17 @@ class World:
         return self._steps is not None
 
     def begin_drawing(self) -> None:
-        """Keeps the steps from now on. A search does without, which is several times faster."""
+        """Records the steps from now on. A search does without, which is several times faster."""
         self._steps = []
         self.end_step(self.opening)
 
     def drawn(self, disaster: Disaster) -> tuple[Step, ...]:
         """Returns the steps, and a last one that says what went wrong."""
         steps = self._steps or []
-        members = [replace(m, tone="bad") if m.name in disaster.culprits else m for m in self.members()]
+        members = [
+            replace(member, tone="bad") if member.name in disaster.culprits else member
+            for member in self.members()
+        ]
         return (*steps, Step(at_ms=0, text=disaster.what, members=tuple(members)))
 
     def arrow(self, source: str, target: str, label: str, *, lost: bool = False) -> None:
@@ -97,11 +103,11 @@ class World:
         self._consequences.append(sentence)
 
     def violated(self, invariant: Invariant, what: str, *culprits: str) -> None:
-        """Ends the run after the current step, so that the picture still shows that step."""
+        """Ends the run after the current step, so that the diagram still shows that step."""
         self._disaster = self._disaster or Disaster(invariant, what, *culprits)
 
     def end_step(self, text: str) -> None:
-        """Completes a step of the picture; raises the Disaster that happened in it."""
+        """Completes a step of the diagram, and raises the Disaster that happened in it, if any."""
         self.steps_taken += 1
         if self._steps is not None:
             text = " ".join([text, *self._consequences])
@@ -114,18 +120,18 @@ class World:
 
 
 class Network(World):
-    """A world whose messages have `sender` and `to`, and wait until a move delivers them."""
+    """A harness whose messages have `sender` and `to`, and wait until a move delivers them."""
 
     def __init__(self, forget: Callable[[], None]) -> None:
         super().__init__(forget)
         self.in_flight: list[Any] = []
 
     def handle(self, message: Any) -> None:
-        """Gives a message to its recipient, and puts what that sends into `in_flight`."""
+        """Gives a message to its recipient, and puts the messages that it sends into `in_flight`."""
         raise NotImplementedError
 
     def label(self, message: Any) -> str:
-        """Returns a message in a few words."""
+        """Describes a message in a few words."""
         raise NotImplementedError
 
     def waiting(self, sender: str, to: str) -> list[Any]:
@@ -133,13 +139,13 @@ class Network(World):
         return [message for message in self.in_flight if message.sender == sender and message.to == to]
 
     def deliver(self, message: Any) -> None:
-        self.in_flight = [each for each in self.in_flight if each is not message]
+        self.in_flight = [other for other in self.in_flight if other is not message]
         if self.is_drawing:
             self.arrow(message.sender, message.to, self.label(message))
         self.handle(message)
 
     def exchange(self, message: Any) -> None:
-        """One step: a message arrives, and so does the direct reply."""
+        """Delivers a message and its direct replies, as one step."""
         earlier = len(self.waiting(message.to, message.sender))
         self.deliver(message)
         replies = self.waiting(message.to, message.sender)[earlier:]
@@ -148,9 +154,8 @@ class Network(World):
         text = ""
         if self.is_drawing:
             text = f"{message.to} gets “{self.label(message)}” from {message.sender}"
-            text += (
-                f", and answers {listed(f'“{self.label(each)}”' for each in replies)}." if replies else "."
-            )
+            reply_labels = [f"“{self.label(reply)}”" for reply in replies]
+            text += f", and answers {listed(reply_labels)}." if replies else "."
         self.end_step(text)
 
     def deliver_all(self) -> None:
@@ -158,9 +163,9 @@ class Network(World):
         for _ in range(_MAX_WAVES):
             if not self.in_flight:
                 return
-            wave = []
+            wave: list[Any] = []
             for message in list(self.in_flight):
-                if self._disaster is None:  # Later messages might cover it up in the picture.
+                if self._disaster is None:  # Later messages might cover it up in the diagram.
                     wave.append(message)
                     self.deliver(message)
             text = ""
@@ -171,6 +176,6 @@ class Network(World):
 
 
 def listed(words: Iterable[str]) -> str:
-    """Returns `a, b and c`."""
+    """Joins words like `a, b and c`."""
     *others, last = words
     return f"{', '.join(others)} and {last}" if others else last

@@ -1,1 +1,1 @@
-"""Reads the state of simulated members, as the panels of a step. Reading changes nothing of a run."""
+"""Reads the state of simulated members into the panels of a step. Reading does not affect a run."""

@@ -1,4 +1,4 @@
-"""What each honest member of a Byzantine group was told, and which quorum it has collected."""
+"""Panels that show what each honest member of a Byzantine group received, and the quorum that it has."""
 
 from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Row, Table, Vote, row
 from faultlab.sim.hosted.world import HostedWorld
@@ -24,6 +24,7 @@ def byzantine_state(world: HostedWorld) -> tuple[Panel, ...]:
 
 
 def _values(replica: Replica, kind: Kind, view: int, signer: str) -> list[str]:
+    """Returns the values that the replica has seen `signer` sign, for one kind of statement and one view."""
     # `log` makes an entry for every key that is looked up, which would change the order of its repeats.
     statements = replica.log.get((kind, view), {})
     return [value.decode() for member, value in statements if member == signer]
@@ -46,7 +47,7 @@ def _latest_quorum(replica: Replica, liars: tuple[str, ...]) -> Quorum | None:
         return None
     latest = statements[-1]
     value = latest.value.decode()
-    votes = []
+    votes: list[Vote] = []
     for member in replica.members:
         signed = _values(replica, latest.kind, latest.view, member)
         # Members that leave a view agree on that, whatever each has prepared.
@@ -54,10 +55,10 @@ def _latest_quorum(replica: Replica, liars: tuple[str, ...]) -> Quorum | None:
         remarks = ["liar"] if member in liars else []
         if latest.kind != "VIEW-CHANGE" and signed not in ([], [value]):
             remarks.append(f"signed {' and '.join(signed)}")
-        votes.append(
-            Vote(
-                member=member, answer="yes" if agrees else "no" if signed else "none", text=", ".join(remarks)
-            )
-        )
+        text = ", ".join(remarks)
+        if agrees:
+            votes.append(Vote(member=member, answer="yes", text=text))
+        else:
+            votes.append(Vote(member=member, answer="no" if signed else "none", text=text))
     about = f"to view {latest.view}" if latest.kind == "VIEW-CHANGE" else value
     return Quorum(name=f"{replica.name}, {latest.kind} {about}", needed=replica.quorum, votes=tuple(votes))

@@ -20,7 +20,7 @@ class StampedWrite(NamedTuple):
 def clock_state(
     world: World[Any], kind: Literal["lamport", "vector", "entries"], writes: Sequence[StampedWrite]
 ) -> tuple[Panel, ...]:
-    """Returns the clocks of this kind; `entries` spells the vectors out."""
+    """Returns the panels for one kind of clock. The kind `entries` shows each entry of the vectors."""
     now = {name: machine.logical_clocks.now() for name, machine in world.machines.items()}
     if kind == "entries":
         return (_entries(now),)
@@ -37,31 +37,31 @@ def clock_state(
 
 
 def vector_text(vector: Mapping[str, int], names: Iterable[str]) -> str:
-    """Returns `[2, 0, 1]`, in the order of the members."""
+    """Formats a vector like `[2, 0, 1]`, in the order of `names`."""
     return str([vector.get(name, 0) for name in names])
 
 
 def _by_lamport_time(writes: Sequence[StampedWrite]) -> Table:
     rows = []
-    for place, (text, stamp) in enumerate(writes):
+    for index, (text, stamp) in enumerate(writes):
         wall = Cell(text=stamp.wall_time[11:23])
-        causes = [earlier.stamp for earlier in writes[:place] if _precedes(earlier.stamp, stamp)]
+        causes = [earlier.stamp for earlier in writes[:index] if _precedes(earlier.stamp, stamp)]
         if any(cause.wall_time > stamp.wall_time for cause in causes):
             wall = Cell(text=wall.text, detail="before its cause", tone="bad")
-        rows.append(row(f"{place + 1}. {text}", wall, str(stamp.lamport)))
+        rows.append(row(f"{index + 1}. {text}", wall, str(stamp.lamport)))
     columns = ("write", "wall time", "Lamport time")
     return Table(title="Writes, in their true order", columns=columns, rows=tuple(rows))
 
 
 def _by_vector(writes: Sequence[StampedWrite], names: Sequence[str]) -> Table:
     rows = []
-    for place, (text, stamp) in enumerate(writes):
-        unseen = [earlier.text for earlier in writes[:place] if not _precedes(earlier.stamp, stamp)]
-        relation = Cell(text="after them" if place else "")
+    for index, (text, stamp) in enumerate(writes):
+        unseen = [earlier.text for earlier in writes[:index] if not _precedes(earlier.stamp, stamp)]
+        relation = Cell(text="after them" if index else "")
         if unseen:
             relation = Cell(text="concurrent", detail=f"with {', '.join(unseen)}", tone="warn")
         rows.append(
-            row(f"{place + 1}. {text}", str(stamp.lamport), vector_text(stamp.vector, names), relation)
+            row(f"{index + 1}. {text}", str(stamp.lamport), vector_text(stamp.vector, names), relation)
         )
     return Table(
         title="Writes, in their true order",
@@ -78,7 +78,10 @@ def _precedes(earlier: Stamp, later: Stamp) -> bool:
 def _entries(now: Mapping[str, Stamp]) -> Table:
     running = {stamp.host for stamp in now.values()}
     rows = []
-    for host in sorted({host for stamp in now.values() for host in stamp.vector}):
+    hosts: set[str] = set()
+    for current in now.values():
+        hosts.update(current.vector)
+    for host in sorted(hosts):
         member, _, life = host.partition("@")
         counts = [str(stamp.vector.get(host, "")) for stamp in now.values()]
         ended = "" if host in running else Cell(text="replaced", tone="warn")

@@ -1,8 +1,9 @@
-"""What each site of a multi-leader store holds, and which writes are still on their way."""
+"""Panels that show what each site of a multi-leader store has, and which writes are still on their way."""
 
 from collections.abc import Iterable, Sequence
+from itertools import chain
 
-from faultlab.course.mechanism import Cell, Panel, Table, row
+from faultlab.course.mechanism import Cell, Panel, Row, Table, row
 from faultlab.sim.hosted.world import HostedWorld
 from faultlab.systems.multileader.datatypes import Item
 from faultlab.systems.multileader.messages import Write
@@ -14,11 +15,11 @@ from .values import shown, time_of_day
 def multileader_state(world: HostedWorld, keys: Sequence[str]) -> tuple[Panel, ...]:
     """Returns each site's copy of these keys, and the writes that it has sent or holds back."""
     sites: dict[str, Site] = world.protocols
-    copies = Table(
-        title="Copies",
-        columns=("site", *keys),
-        rows=tuple(row(name, *(_copy(site, key) for key in keys)) for name, site in sites.items()),
-    )
+    copy_rows: list[Row] = []
+    for name, site in sites.items():
+        cells = [_copy(site, key) for key in keys]
+        copy_rows.append(row(name, *cells))
+    copies = Table(title="Copies", columns=("site", *keys), rows=tuple(copy_rows))
     running = [process.machine.name for process in world.processes()]
     under_way = Table(
         title="Writes on their way",
@@ -44,7 +45,9 @@ def _item(site: Site, key: str) -> Item:
 def _copy(site: Site, key: str) -> Cell:
     item, text = _item(site, key), value_at(site, key)
     if counts := item.registers.get("counter"):
-        shares = [f"{shown([each.versions[-1].value])} from {name.decode()}" for name, each in counts.items()]
+        shares = [
+            f"{shown([count.versions[-1].value])} from {name.decode()}" for name, count in counts.items()
+        ]
         return Cell(text=text, detail=" + ".join(sorted(shares)))
     stamps = [
         f"{shown([version.value])} from {version.site} at {time_of_day(version.timestamp)}"
@@ -52,30 +55,32 @@ def _copy(site: Site, key: str) -> Cell:
     ]
     if len(stamps) < 2:
         return Cell(text=text, detail="".join(stamps).removeprefix(f"{text} "))
-    joint = ", concurrent with " if site.settings.conflicts == "keepBoth" else " wins over "
-    return Cell(text=text, detail=joint.join(stamps), tone="warn")
+    separator = ", concurrent with " if site.settings.conflicts == "keepBoth" else " wins over "
+    return Cell(text=text, detail=separator.join(stamps), tone="warn")
 
 
 def _written(writes: Iterable[Write]) -> str:
-    return ", ".join(dict.fromkeys(f"{each.key.decode()} = {shown([each.version.value])}" for each in writes))
+    return ", ".join(
+        dict.fromkeys(f"{write.key.decode()} = {shown([write.version.value])}" for write in writes)
+    )
 
 
 def _unconfirmed(site: Site) -> Cell:
     peers = dict.fromkeys(peer for (peer, _), queue in site.outgoing.items() if queue)
     if not peers:
         return Cell(text="-")
-    writes = [write for queue in site.outgoing.values() for write in queue]
+    writes = chain.from_iterable(site.outgoing.values())
     return Cell(text=_written(writes), detail=f"waits for {', '.join(peers)} to confirm")
 
 
 def _held(site: Site) -> Cell:
-    writes = [write for queue in site.held.values() for write in queue]
+    writes = list(chain.from_iterable(site.held.values()))
     if not writes:
         return Cell(text="-")
     applied = site.durable.applied
-    awaited = {
-        origin for each in writes for origin, stamp in each.after.items() if stamp > applied.get(origin, 0)
-    }
+    awaited: set[str] = set()
+    for write in writes:
+        awaited.update(origin for origin, stamp in write.after.items() if stamp > applied.get(origin, 0))
     return Cell(
         text=_written(writes), detail=f"waits for a write from {', '.join(sorted(awaited))}", tone="warn"
     )

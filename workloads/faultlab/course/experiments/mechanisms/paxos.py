@@ -1,4 +1,4 @@
-"""What the members of Paxos know: promised and accepted ballots, and the proposers' majorities."""
+"""Panels that show the promised and accepted ballots of Paxos, and the proposers' majorities."""
 
 from faultlab.course.mechanism import Cell, Panel, Quorum, Quorums, Row, Table, Vote, row
 from faultlab.sim.hosted.world import HostedWorld
@@ -9,7 +9,9 @@ _NONE = "none"
 
 def paxos_state(world: HostedWorld) -> tuple[Panel, ...]:
     """Returns the acceptors' and the proposers' state. A member that is down shows what is on its disk."""
-    acceptors, proposers, quorums = [], [], []
+    acceptors: list[Row] = []
+    proposers: list[Row] = []
+    quorums: list[Quorum] = []
     for name, protocol in world.protocols.items():
         is_up = world.machines[name].process is not None
         durable = protocol.durable if is_up else world.final_states()[name].durable
@@ -54,9 +56,12 @@ def _proposer(proposer: Proposer) -> Row:
     ballot = Cell(text=ballot_text(proposer.durable.ballot))
     if proposer.highest > proposer.durable.ballot:
         ballot = Cell(text=ballot.text, detail=f"outbid by {ballot_text(proposer.highest)}", tone="warn")
-    wishes = [value for value in (proposer.clients | proposer.waiting).values() if value is not None]
+    requested_values = [
+        value for value in (proposer.clients | proposer.waiting).values() if value is not None
+    ]
     proposes = Cell(
-        text=_value(proposer.proposed), detail=f"its client wants {_value(wishes[0])}" if wishes else ""
+        text=_value(proposer.proposed),
+        detail=f"its client wants {_value(requested_values[0])}" if requested_values else "",
     )
     chosen = Cell(text=_value(proposer.chosen), tone="plain" if proposer.chosen is None else "good")
     return row(proposer.name, ballot, proposes, chosen)
@@ -67,7 +72,8 @@ def _quorums(proposer: Proposer) -> list[Quorum]:
     ballot = proposer.durable.ballot
     if not proposer.clients and not proposer.promises:
         return []
-    promises, acceptances = [], []
+    promises: list[Vote] = []
+    acceptances: list[Vote] = []
     for acceptor in proposer.group["acceptor"]:
         promise = proposer.promises.get(acceptor)
         if promise is None:

@@ -1,4 +1,4 @@
-"""What a leaderless store holds: each copy with its version, and who answered the latest write and read."""
+"""Panels for a leaderless store: each copy with its version, and who answered the latest write and read."""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -24,12 +24,12 @@ class _Request:
     coordinator: str
     operation: Operation
     counted: frozenset[str] | None = None
-    """Who had answered when the client got its reply; None until then."""
+    """The members that had answered when the client got its reply; None until then."""
     failed: bool = False
 
 
 class QuorumWatch:
-    """Remembers the latest write and read, which the members forget. Build the world from its `system`."""
+    """Remembers the latest write and read, which the members forget. Simulate its `system` to use it."""
 
     def __init__(self) -> None:
         self._latest: dict[str, _Request] = {}
@@ -84,7 +84,7 @@ def _quorum(request: _Request) -> Quorum:
     operation, command = request.operation, request.operation.command
     answered = _answered(operation)
     counted = answered if request.counted is None else request.counted
-    votes = []
+    votes: list[Vote] = []
     for member, owner in sorted(operation.targets.items()):
         remarks = [f"for {owner}"] if owner != member else []
         if command.reads and member in answered:
@@ -131,11 +131,14 @@ def merged(records: Iterable[Record]) -> Record:
 
 
 def _copies(world: HostedWorld, key: str, write: _Request | None, *, clocks: bool) -> Table:
-    held = {member: records_of(world, member, key) for member in world.protocols}
-    winner = merged(record for records in held.values() for record in records.values())
+    records_by_member = {member: records_of(world, member, key) for member in world.protocols}
+    all_records: list[Record] = []
+    for records in records_by_member.values():
+        all_records += records.values()
+    winner = merged(all_records)
     has_vectors = world.settings.versions == "vectorClocks"
     rows = []
-    for member, records in held.items():
+    for member, records in records_by_member.items():
         record = merged(records.values())
         hints = sorted(records.keys() - {member})
         remarks = [f"keeps it as a hint for {', '.join(hints)}"] if hints else []
@@ -159,7 +162,7 @@ def _copies(world: HostedWorld, key: str, write: _Request | None, *, clocks: boo
         columns.append("clock now")
     rule = "A write replaces only the versions that its client has read."
     note = rule if has_vectors else "A copy keeps the value with the highest timestamp."
-    if any(records.keys() - {member} for member, records in held.items()):
+    if any(records.keys() - {member} for member, records in records_by_member.items()):
         note += " A hint is a write that is kept for a member until it can be reached."
     return Table(
         title=f"Copies of {key}",
@@ -170,14 +173,14 @@ def _copies(world: HostedWorld, key: str, write: _Request | None, *, clocks: boo
 
 
 def _has_ignored(member: str, key: str, record: Record, write: Operation) -> bool:
-    """Whether a member has acknowledged a write, and kept a version with a higher timestamp."""
-    took_it = write.command.key == key.encode() and member in write.stored
-    return took_it and record.timestamp > write.record.timestamp
+    """Returns whether a member acknowledged a write, but kept a version with a higher timestamp."""
+    acknowledged = write.command.key == key.encode() and member in write.stored
+    return acknowledged and record.timestamp > write.record.timestamp
 
 
 def _vector(record: Record, winner: Record, members: Sequence[str]) -> str:
-    """Names each actor after its member. A member's later actors get primes."""
-    entries = []
+    """Formats a version vector. Each actor is named after its member, and later actors get primes."""
+    entries: list[str] = []
     actors_so_far: Counter[str] = Counter()
     for actor in sorted(winner.clock):
         member = members[int(actor.partition(".")[0])]
@@ -195,10 +198,10 @@ def _merkle_trees(world: HostedWorld) -> Table:
         trees = [node.trees[node.peers[0]] for node in nodes.values()]
         branches = MerkleTree().children([ROOT])
         labels = {ROOT: "root"} | {branch: f"branch {number}" for number, branch in enumerate(branches, 1)}
-        for place, label in labels.items():
-            hashes = [f"{tree.hashes.get(place, 0):016x}"[:4] for tree in trees]
+        for position, label in labels.items():
+            hashes = [f"{tree.hashes.get(position, 0):016x}"[:4] for tree in trees]
             usual = Counter(hashes).most_common(1)[0][0]
-            cells = [each if each == usual else Cell(text=f"{each} ≠", tone="bad") for each in hashes]
+            cells = [digest if digest == usual else Cell(text=f"{digest} ≠", tone="bad") for digest in hashes]
             rows.append(row(label, *cells))
     return Table(
         title="Merkle trees",

@@ -1,4 +1,4 @@
-"""What Raft's members know: terms, votes, election timers and logs (Raft paper, figure 2)."""
+"""Panels that show Raft's terms, votes, election timers and logs (Raft paper, figure 2)."""
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache, partial
@@ -61,11 +61,14 @@ def raft_state(
         note=note,
         logs=aligned([_log(process, describe) for process in processes]),
     )
-    has_election = any(role_of(each.node) in _CANDIDATES and not each.ended for each in processes)
+    has_election = any(role_of(process.node) in _CANDIDATES and not process.ended for process in processes)
+    counts: list[Quorum] = []
+    for process in processes:
+        counts += _quorums(process)
     quorums = Quorums(
         title="Majorities",
         note=_VOTING_RULE if has_election and not world.break_rule else "",
-        quorums=tuple(quorum for process in processes for quorum in _quorums(process)),
+        quorums=tuple(counts),
     )
     return members, logs, quorums
 
@@ -93,8 +96,8 @@ def _member(process: Process[RaftNode], world: SimWorld) -> Row:
         left = max(0, timeout - elapsed)
         left_ms = left * world.options.tick_ns // MS
         timer = Cell(text=f"{left_ms} ms left", detail=speed, share=round(left / timeout, 2), ticking=True)
-    standing = Cell(text=role, detail=detail, tone=ROLE_TONES.get(role, "plain"))
-    return row(name, standing, str(core.term), voted_for, timer)
+    role_cell = Cell(text=role, detail=detail, tone=ROLE_TONES.get(role, "plain"))
+    return row(name, role_cell, str(core.term), voted_for, timer)
 
 
 def _log(process: Process[RaftNode], describe: Callable[[messages.Entry], str]) -> Log:
@@ -154,7 +157,7 @@ def _quorums(process: Process[RaftNode]) -> list[Quorum]:
     copies = _counts(
         f"{name}, copies of entry {core.last_index} (AppendEntries)", core.configuration, holders
     )
-    # The election is news only until the leader has added something to its no-op.
+    # The election is of interest only until the leader has added something to its no-op.
     is_new = sum(entry.term == core.term for entry in core.entries) <= 1
     return [*election, *copies] if is_new else copies
 

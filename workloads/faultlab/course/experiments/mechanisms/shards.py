@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from itertools import groupby
+from itertools import chain, groupby
 from string import digits
 
 from msgspec.structs import replace
@@ -15,7 +15,7 @@ from faultlab.systems.sharding.simulation.world import ShardsWorld
 from faultlab.systems.sharding.store.shard_store import ShardStore
 
 _MOST_ROWS = 6
-"""With more shards than this, a ring shows them better than a table."""
+"""A ring shows more shards than this better than a table does."""
 _MOST_NAMES = 4
 _Keys = Mapping[ShardId, Sequence[bytes]]
 _Requests = Mapping[ShardId, Counter[bytes]]
@@ -29,20 +29,20 @@ def shard_state(
     requests: Mapping[bytes, int],
     load: Mapping[str, float] | None,
 ) -> tuple[Panel, ...]:
-    """Returns the placement `now`, beside the `first` one.
+    """Returns the panels that show the current placement, compared with the initial one.
 
     `requests` counts the latest traffic by key. `load` is what the store has measured of each node; without
     it, a node's load is the requests for the shards that it leads.
     """
     keys = {shard: _keys_of(world, now, shard) for shard in now.shards}
     shard_of, kind = now.finder(), world.config.partitioning.type
-    asked: dict[ShardId, Counter[bytes]] = {shard: Counter() for shard in now.shards}
+    shard_requests: dict[ShardId, Counter[bytes]] = {shard: Counter() for shard in now.shards}
     for key, count in requests.items():
-        asked[shard_of(key)][key] = count
-    nodes = _nodes(world, now, keys, asked, load)
+        shard_requests[shard_of(key)][key] = count
+    nodes = _nodes(world, now, keys, shard_requests, load)
     if kind == "consistentHash" or (kind == "hash" and len(now.shards) > _MOST_ROWS):
-        return _ring(first, now, [key for own in keys.values() for key in own]), nodes
-    shards = _shards(world, now, keys, asked)
+        return _ring(first, now, list(chain.from_iterable(keys.values()))), nodes
+    shards = _shards(world, now, keys, shard_requests)
     # With one shard on each node, the nodes' table would only repeat the shards'.
     is_one_each = len(now.shards) == len(first.nodes) == len(now.nodes)
     return (shards,) if is_one_each and load is None and kind != "directory" else (shards, nodes)
@@ -72,10 +72,13 @@ def _ring(first: ShardMap, now: ShardMap, keys: Sequence[bytes]) -> Ring:
         start = end
     slots = sorted(map(now.space.slot, keys))
     note = "A key's hash is its place on the ring."
-    were, are = len(set(before)), len(set(after))
-    if were != are:
-        by_modulo = sum(slot % were != slot % are for slot in slots)
-        note += f" With hash mod N, going from {were} to {are} nodes would have moved {by_modulo} keys."
+    nodes_before, nodes_after = len(set(before)), len(set(after))
+    if nodes_before != nodes_after:
+        by_modulo = sum(slot % nodes_before != slot % nodes_after for slot in slots)
+        note += (
+            f" With hash mod N, going from {nodes_before} to {nodes_after} nodes"
+            f" would have moved {by_modulo} keys."
+        )
     return Ring(
         title="Hash ring",
         note=note,
@@ -86,7 +89,7 @@ def _ring(first: ShardMap, now: ShardMap, keys: Sequence[bytes]) -> Ring:
 
 
 def _shards(world: ShardsWorld, now: ShardMap, keys: _Keys, asked: _Requests) -> Table:
-    total, rows = sum(own.total() for own in asked.values()), []
+    total, rows = sum(counts.total() for counts in asked.values()), []
     for number, shard in now.shards.items():
         share = _share(asked[number].total(), total)
         for key, count in asked[number].most_common(1):
@@ -95,8 +98,8 @@ def _shards(world: ShardsWorld, now: ShardMap, keys: _Keys, asked: _Requests) ->
         served = _served_by(world, shard.group, shard.nodes)
         rows.append(row(f"shard {number}", _range(now, number), served, _named(keys[number]), share))
     if world.config.partitioning.type == "directory":
-        keepers = _served_by(world, DIRECTORY, world.options.names[: world.options.directory])
-        rows.append(row("directory", "the map", keepers, "", ""))
+        directory_leader = _served_by(world, DIRECTORY, world.options.names[: world.options.directory])
+        rows.append(row("directory", "the map", directory_leader, "", ""))
     return Table(
         title="Shards",
         columns=("shard", "owns", "leader", "keys", "latest requests"),
@@ -121,7 +124,9 @@ def _range(shard_map: ShardMap, shard: ShardId) -> Cell:
 def _served_by(world: ShardsWorld, group: GroupId, nodes: Sequence[str]) -> Cell:
     running = [process for process in world.processes() if process.machine.name in nodes]
     leaders = [
-        each.machine.name for each in running if group in each.node.groups and each.node.groups[group].leads
+        process.machine.name
+        for process in running
+        if group in process.node.groups and process.node.groups[group].leads
     ]
     copies = f"{len(running)} of {len(nodes)} copies up" if len(nodes) > 1 else ""
     if leaders:
@@ -147,7 +152,8 @@ def _nodes(
 ) -> Table:
     led = {process.machine.name: _led_by(process.node, now) for process in world.processes()}
     if load is None:
-        load = {name: sum(asked[number].total() for number in own) for name, own in led.items()}
+        totals = {number: counts.total() for number, counts in asked.items()}
+        load = {name: sum(map(totals.__getitem__, shards)) for name, shards in led.items()}
     columns = ["node", "leads the shards", "their keys", "load"]
     shows_maps = world.config.partitioning.type == "directory"
     if shows_maps:

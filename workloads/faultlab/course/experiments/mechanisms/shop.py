@@ -1,4 +1,4 @@
-"""What a shop's databases and broker hold: locks and votes, steps and compensations, messages and offsets."""
+"""Panels for the shop: locks and votes, steps and compensations, messages and offsets."""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
@@ -15,6 +15,7 @@ from faultlab.course.mechanism import (
     Panel,
     Quorum,
     Quorums,
+    Row,
     Table,
     Vote,
     aligned,
@@ -42,23 +43,23 @@ class ShopWatch:
         self._world, self._show = world, show
         self._orders: list[str] = []
         self._votes: dict[str, dict[str, str | None]] = {}
-        """By transaction and voter: the refusal, or None for yes."""
+        """The votes by transaction and voter: the refusal, or None for yes."""
         self._items: dict[str, str] = {}
-        """What each order is for."""
+        """The item of each order."""
         self._refused: dict[tuple[str, str], str] = {}
-        """By member and order."""
+        """The refusals of saga steps, by member and order."""
         self._acknowledged: dict[str, list[Envelope]] = defaultdict(list)
-        """By role."""
+        """The acknowledged messages, by role."""
         self._applied: dict[str, int] = {}
-        """By projector: the offset up to which its process has applied its log."""
+        """The offset up to which each projector's process has applied its log."""
 
     def on_order(self, order: str) -> None:
-        """A customer has sent an order that the student follows."""
+        """Adds an order to those that the panels follow."""
         if order not in self._orders:
             self._orders = [*self._orders, order][-_MOST_ORDERS:]
 
     def on_message(self, message: Any, *, lost: bool) -> None:
-        """A message between members has arrived, or is lost."""
+        """Records a Prepare or a Vote that has arrived or was lost."""
         if isinstance(message, two_phase_commit.Prepare):
             self._votes.setdefault(message.name, {})
             self._items[message.order.id] = message.order.item
@@ -66,16 +67,16 @@ class ShopWatch:
             self._votes.setdefault(message.name, {}).setdefault(message.sender, message.refusal)
 
     def on_step(self, member: str, order: str, result: str) -> None:
-        """A service has committed or refused a step of a saga."""
+        """Records the result of a saga's step if it is a refusal."""
         if result in REFUSALS:
             self._refused[member, order] = result
 
     def on_acknowledged(self, member: str, envelope: Envelope) -> None:
-        """A queue has deleted a message."""
+        """Records that a queue has deleted a message."""
         self._acknowledged[self._world.roles[member]].append(envelope)
 
     def on_applied(self, projector: str, offset: int) -> None:
-        """A projector's read model now covers its log below `offset`."""
+        """Records that a projector's read model now covers its log below `offset`."""
         self._applied[projector] = offset
 
     def state(self, models: Mapping[str, Mapping[str, str]]) -> tuple[Panel, ...]:
@@ -114,7 +115,10 @@ class ShopWatch:
     # Two-phase commit.
 
     def _locks(self) -> Table:
-        rows = [row(service, *(self._part(service, order) for order in self._orders)) for service in SERVICES]
+        rows: list[Row] = []
+        for service in SERVICES:
+            cells = [self._part(service, order) for order in self._orders]
+            rows.append(row(service, *cells))
         rows.append(row("waits for", *map(self._awaited, self._orders)))
         return Table(
             title="Transactions and their locks",
@@ -124,7 +128,7 @@ class ShopWatch:
         )
 
     def _part(self, service: str, order: str) -> Cell:
-        """Returns what one database has of an order."""
+        """Returns the state of an order's transaction in one service's database."""
         for name, (_, held) in self._database(service).prepared.items():
             if order_of(name) == order:
                 locks = [f"{key} in {table}" for table, key in sorted(held) if table not in _BOOKKEEPING]
@@ -190,7 +194,9 @@ class ShopWatch:
 
     def _steps(self) -> Table:
         columns = ["service", *self._orders]
-        cells = {service: [self._step(service, order) for order in self._orders] for service in SERVICES}
+        cells: dict[str, list[Cell]] = {}
+        for service in SERVICES:
+            cells[service] = [self._step(service, order) for order in self._orders]
         if "publishing" in self._show:
             columns.append("outbox")
             for service in SERVICES:
@@ -274,8 +280,8 @@ class ShopWatch:
             else:
                 offset = self._world.final_states()[reader].durable.offset
             entries = tuple(
-                Entry(first=place, last=place, text=self._label(envelope), settled=place < offset)
-                for place, envelope in enumerate(self._broker.stored(role))
+                Entry(first=position, last=position, text=self._label(envelope), settled=position < offset)
+                for position, envelope in enumerate(self._broker.stored(role))
             )
             logs.append(Log(name=reader, entries=entries, position=f"offset {offset}"))
         return Logs(
@@ -292,7 +298,7 @@ class ShopWatch:
             if held:
                 holders = ", ".join(dict.fromkeys(consumer for consumer, _ in held))
                 delivered = Cell(
-                    text=self._listed([each for _, each in held]), detail=f"to {holders}", tone="warn"
+                    text=self._listed([envelope for _, envelope in held]), detail=f"to {holders}", tone="warn"
                 )
             rows.append(
                 row(
@@ -311,7 +317,8 @@ class ShopWatch:
 
     def _listed(self, envelopes: Sequence[Envelope]) -> str:
         labels = [self._label(envelope) for envelope in envelopes[-_MOST_MESSAGES:]]
-        return "…, " * (len(envelopes) > _MOST_MESSAGES) + ", ".join(labels) or "-"
+        omitted = "…, " if len(envelopes) > _MOST_MESSAGES else ""
+        return (omitted + ", ".join(labels)) or "-"
 
 
 def _reason(refusal: str) -> str:

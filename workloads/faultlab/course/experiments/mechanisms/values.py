@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 
 def shown(values: Sequence[bytes | None]) -> str:
-    """Returns the values of one key."""
+    """Formats the concurrent values of one key like `a | b`, or as `-` if there is none."""
     return " | ".join(value.decode(errors="replace") for value in values if value is not None) or "-"
 
 

@@ -13,13 +13,15 @@ from .store import Store
 TIMEOUT_NS = 2000 * MS
 """How long a client waits for a reply."""
 _WAY_NS = 4 * MS // 5
-"""Between a client and the member that it asks, which is always near. It is longer than the way between
-two near members, so a write has reached those by the time of its reply."""
+"""The one-way latency between a client and its member, which is always near.
+
+It exceeds the latency between two near members, so a write has reached those by the time of its reply.
+"""
 
 
 @dataclass
 class Call:
-    """A request, and what became of it."""
+    """A request and its outcome."""
 
     invocation: Event
     on_reply: Callable[["Call", Result], None]
@@ -44,7 +46,7 @@ class Clients:
         self._loop = store.world.loop
         self.history: list[Event] = []
         self._read: dict[tuple[str, str | None], tuple[bytes, list[str]]] = {}
-        """With siblings: the context and the values that each client last read of each key."""
+        """The context and the values that each client last read of each key, in a store with siblings."""
 
     def read(self, client: str, member: str, key: str) -> Call:
         """Sends a read."""
@@ -55,12 +57,12 @@ class Clients:
         """Sends a write."""
         if not self._store.has_siblings:
             return self.send(client, member, "write", key, value, [b"SET", key.encode(), value.encode()])
-        context, seen = self._read.get((client, key), (b"", []))
+        context, replaced = self._read.get((client, key), (b"", []))
         args = [b"MVSET", key.encode(), context, value.encode()]
-        return self.send(client, member, "update", key, {"value": value, "replaces": seen}, args)
+        return self.send(client, member, "update", key, {"value": value, "replaces": replaced}, args)
 
     def send(self, client: str, member: str, f: str, key: str, value: Any, args: list[bytes]) -> Call:
-        """Sends a command; `f`, `key` and `value` are what the history says of it."""
+        """Sends a command. The history records it as `f`, `key` and `value`."""
         # A process of a history ends at its first timeout, so each request is one. The session joins them.
         invocation = Event(
             len(self.history), "invoke", f, key, value, self._loop.now, member=member, session=client
@@ -76,24 +78,26 @@ class Clients:
     def _complete(self, call: Call, result: Any) -> None:
         if call.outcome != "invoke":
             return
-        asked, error = call.invocation, None
+        invocation, error = call.invocation, None
         version: Any = None
         if isinstance(result, Versioned):
             result, version = result
-        call.took_ns = self._loop.now - asked.time
-        call.outcome, call.value = "ok", asked.value
+        call.took_ns = self._loop.now - invocation.time
+        call.outcome, call.value = "ok", invocation.value
         if isinstance(result, str) and result.startswith("-"):
             # A write that is not acknowledged may have reached some copies all the same.
-            call.outcome, error = "fail" if asked.f in ("read", "query") else "info", result[1:]
-        elif asked.f == "query":
+            call.outcome, error = "fail" if invocation.f in ("read", "query") else "info", result[1:]
+        elif invocation.f == "query":
             call.value, call.shards = result[0], (result[1]["asked"], result[1]["shards"])
-        elif asked.f == "incr":
+        elif invocation.f == "incr":
             call.value = result
-        elif asked.f == "read" and self._store.has_siblings:
+        elif invocation.f == "read" and self._store.has_siblings:
             call.value = [value.decode() for value in result[1]]
-            self._read[str(asked.session), asked.key] = result[0], call.value
-        elif asked.f == "read":
+            self._read[str(invocation.session), invocation.key] = result[0], call.value
+        elif invocation.f == "read":
             call.value = None if result is None else result.decode()
-        completion = Event(asked.process, call.outcome, asked.f, asked.key, call.value, self._loop.now)
-        completion.member, completion.error, completion.version = asked.member, error, version
+        completion = Event(
+            invocation.process, call.outcome, invocation.f, invocation.key, call.value, self._loop.now
+        )
+        completion.member, completion.error, completion.version = invocation.member, error, version
         self.history.append(completion)

@@ -1,6 +1,7 @@
 """Turns what happens in a store into the steps of a run."""
 
 from collections.abc import Callable, Iterable
+from itertools import product
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -14,12 +15,12 @@ from .script import Action, Experiment, Request, Traffic
 from .store import Content, Store, listed
 
 CROWD = "clients"
-"""The name of all clients of some traffic."""
+"""The name under which all clients of a `Traffic` action are drawn."""
 _SLICE_NS = MS // 4
 _QUIET_NS = 2 * MS
 """Messages that arrive closer together than this share a step."""
 _MOST_EXCHANGES = 8
-"""The steps with messages that one action may have."""
+"""The limit on the steps with messages that one action may have."""
 
 
 class _Arrival(NamedTuple):
@@ -34,7 +35,7 @@ class _Arrival(NamedTuple):
 
 
 class Narrator:
-    """Lets time pass, and takes a picture of the store for each step."""
+    """Advances the simulation, and takes a snapshot of the store for each step."""
 
     store: Store
 
@@ -57,7 +58,7 @@ class Narrator:
         self._exchanges = 0
 
     def begin(self, action: Action) -> None:
-        """The next action of the script begins."""
+        """Starts narrating the next action of the script."""
         self._action, self._exchanges = action, 0
         self._arrivals.clear()
 
@@ -84,7 +85,7 @@ class Narrator:
         self._show_exchange()
 
     def show_client(self, name: str, text: str, *, failed: bool = False) -> None:
-        """Changes a client's caption. A client that only prepares the store is not in the picture."""
+        """Changes a client's caption. A client that only prepares the store is not drawn."""
         if name in self._clients and self._action.show != "nothing":
             self._clients[name] = Member(
                 name=name, role="client", caption=text[:16], tone="bad" if failed else "plain"
@@ -104,19 +105,21 @@ class Narrator:
             (*between, *arrows), key=lambda arrow: (arrow.source in names, arrow.target not in names)
         )
         by_link = {(arrow.source, arrow.target): arrow for arrow in in_order}
-        step = Step(
-            at_ms=round((world.loop.now - self._began_ns) / MS, 1),
-            text=text,
-            members=(*map(self._member, names), *(self._clients[name] for name in sorted(self._clients))),
-            messages=tuple(by_link.values()),
-            cut=tuple((a, b) for a in names for b in names if not world.network.hears(b, a)),
-            state=self.store.state()
-            if self._clocks == "none"
-            else clock_state(world, self._clocks, self.writes),
-        )
+        at_ms = round((world.loop.now - self._began_ns) / MS, 1)
+        clients = [self._clients[name] for name in sorted(self._clients)]
+        members = (*map(self._member, names), *clients)
+        hears = world.network.hears
+        cut = tuple((source, target) for source, target in product(names, names) if not hears(target, source))
+        if self._clocks == "none":
+            state = self.store.state()
+        else:
+            state = clock_state(world, self._clocks, self.writes)
+        messages = tuple(by_link.values())
+        step = Step(at_ms=at_ms, text=text, members=members, messages=messages, cut=cut, state=state)
         self.steps.append(step)
 
     def _show_exchange(self) -> None:
+        """Adds a step for the messages that have arrived since the last one, if the action shows messages."""
         if not self._arrivals or self._action.show != "messages" or self._exchanges >= _MOST_EXCHANGES:
             return
         self._exchanges += 1

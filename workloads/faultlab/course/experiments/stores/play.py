@@ -24,7 +24,7 @@ MakeStore = Callable[[s.Experiment, int, Trace], Store]
 
 
 class Play:
-    """One run."""
+    """One run of a script on a store."""
 
     def __init__(self, experiment: s.Experiment, seed: int, make_store: MakeStore) -> None:
         self._experiment = experiment
@@ -73,7 +73,7 @@ class Play:
         facts |= copy_facts(operations, fault if self._cut_off else None)
         if fault is not None and self._cut_off:
             facts |= side_facts(operations, fault, self._cut_off)
-        if self._experiment.watch and all(each.f in ("read", "write") for each in operations):
+        if self._experiment.watch and all(operation.f in ("read", "write") for operation in operations):
             facts |= consistency_facts(operations)
         if self._experiment.clocks != "none":
             facts |= clock_facts([write.stamp for write in self._narrator.writes])
@@ -139,6 +139,7 @@ class Play:
         return self._store.resize(action.by)
 
     def _start(self, name: str) -> str:
+        """Resumes or restarts a member, and returns a sentence about it."""
         machine = self._world.machines[name]
         if machine.process is not None:
             machine.resume()
@@ -201,18 +202,18 @@ class Play:
 
     def _note_query(self, call: Call) -> str:
         """Keeps the facts of the latest query, and returns a sentence about it."""
-        asked = call.invocation
+        invocation = call.invocation
         written = {event.key for event in self._clients.history if event.f == "write" and event.type == "ok"}
-        in_range = sum(str(key).startswith(str(asked.key)) for key in written)
+        in_range = sum(str(key).startswith(str(invocation.key)) for key in written)
         self._facts = {"query_answered": call.shards is not None, "keys_in_range": in_range}
         if call.shards is None:
             return ""
         self._facts |= {"keys_counted": call.value, "shards_asked": call.shards[0], "shards": call.shards[1]}
-        return f" {asked.member} has asked {counted(call.shards[0], 'shard')}."
+        return f" {invocation.member} has asked {counted(call.shards[0], 'shard')}."
 
     def _traffic(self, traffic: s.Traffic) -> None:
-        asked = [self._name(number) for number in traffic.at] or self._store.names
-        running = [name for name in asked if self._world.machines[name].process is not None]
+        targets = [self._name(number) for number in traffic.at] or self._store.names
+        running = [name for name in targets if self._world.machines[name].process is not None]
         if not running:
             raise ExperimentError("traffic needs a running member to go to")
         self._store.before_traffic()
@@ -237,11 +238,11 @@ class Play:
         failed = sum(call.outcome != "ok" for call in calls)
         requests = counted(len(calls), "read" if traffic.reads else "write")
         keys = sorted(str(call.invocation.key) for call in calls)
-        which = f"mostly of {traffic.hot_key}" if traffic.hot_key else f"of {keys[0]} to {keys[-1]}"
+        key_phrase = f"mostly of {traffic.hot_key}" if traffic.hot_key else f"of {keys[0]} to {keys[-1]}"
         slowest = _duration(max(call.took_ns for call in calls))
         result = f"{failed} of them fail" if failed else f"all succeed, the slowest after {slowest}"
         self._narrator.show_client(CROWD, f"{len(calls) - failed} of {len(calls)} OK", failed=failed > 0)
-        self._narrator.say(f"Clients send {requests} {which}: {result}. {self._store.news()}".strip())
+        self._narrator.say(f"Clients send {requests} {key_phrase}: {result}. {self._store.news()}".strip())
 
 
 def _reply(call: Call) -> str:

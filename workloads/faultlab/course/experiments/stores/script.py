@@ -53,7 +53,7 @@ class Traffic(Action, frozen=True, kw_only=True, tag="traffic"):
     requests: Annotated[int, msgspec.Meta(ge=1, le=2000)]
     ms: Milliseconds
     prefix: str
-    """Keys are this and a number of three digits."""
+    """Each key is this prefix and a number of three digits."""
     keys: Annotated[int, msgspec.Meta(ge=0, le=1000)] = 0
     """How many keys are used in turn. With 0, each request takes a new key with the next higher number."""
     reads: bool = False
@@ -132,4 +132,4 @@ class Experiment(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     watch: tuple[str, ...] = ()
     """The keys whose values are shown at each member."""
     clocks: Literal["none", "lamport", "vector", "entries"] = "none"
-    """Shows each member's logical clock instead, or the number of entries in its vector."""
+    """Shows each member's logical clock instead of its values, or the number of entries in its vector."""

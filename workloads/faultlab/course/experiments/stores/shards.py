@@ -45,7 +45,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """How many nodes keep the map."""
     mitigator: MitigatorMode = "off"
     shows: Literal["keys", "load"] = "keys"
-    """With `load`, a node's caption is its share of the requests."""
+    """What a node's caption shows: its number of keys, or its share of the requests."""
 
 
 class _World(ShardsWorld):
@@ -92,10 +92,12 @@ class Shards(Store):
         self.names = options.names[: self._size]
         points = settings.split_points if settings.partitioning == "range" else ()
         config = replace(self.world.config, partitioning=Partitioning(settings.partitioning, points, 8))
-        wanted = replace(config.settings, nodes=self._nodes[:-1], mitigator=Mitigation(settings.mitigator))
-        self.world.config = replace(config, settings=wanted)
+        store_settings = replace(
+            config.settings, nodes=self._nodes[:-1], mitigator=Mitigation(settings.mitigator)
+        )
+        self.world.config = replace(config, settings=store_settings)
         try:
-            self._first = first_map(config.partitioning, config.shards, config.replicas, wanted.nodes)
+            self._first = first_map(config.partitioning, config.shards, config.replicas, store_settings.nodes)
         except PlacementError as error:
             raise ExperimentError(f"simulated.settings: {error}") from error
         self._reported = self._first
@@ -104,7 +106,7 @@ class Shards(Store):
         self._keys: set[bytes] = set()
         self._load: LoadPicture | None = None
         self._requests: Counter[bytes] = Counter()
-        """By key, since the latest traffic began."""
+        """The number of requests by key, since the latest traffic began."""
 
     @property
     def _map(self) -> ShardMap:
@@ -162,7 +164,7 @@ class Shards(Store):
     def news(self) -> str:
         before, now = self._reported, self._map
         self._reported = now
-        sentences = []
+        sentences: list[str] = []
         for number, shard in now.shards.items():
             old = before.shards.get(number)
             if old is not None and old.group != shard.group:
@@ -182,14 +184,14 @@ class Shards(Store):
             raise ExperimentError("a store can gain only one node, and cannot lose one of its directory")
         changed = self._nodes[self._size if by > 0 else self._size - 1].address.name
         self._size += by
-        wanted = replace(self.world.config.settings, nodes=self._nodes[: self._size])
-        self.world.config = replace(self.world.config, settings=wanted)
+        store_settings = replace(self.world.config.settings, nodes=self._nodes[: self._size])
+        self.world.config = replace(self.world.config, settings=store_settings)
         if by > 0:
             self.names = self.world.options.names[: self._size]
             self.world.start(changed)
         self.run_until(lambda: director.node.controller.is_free, "a directory that takes changes")
         director.enter(
-            director.node.controller.change, changes.with_settings(self._map, wanted), lambda _: None
+            director.node.controller.change, changes.with_settings(self._map, store_settings), lambda _: None
         )
         return f"{changed} joins the store." if by > 0 else f"{changed} is told to leave the store."
 

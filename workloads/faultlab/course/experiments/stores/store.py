@@ -1,4 +1,4 @@
-"""What a script needs of a store, whichever protocol it runs."""
+"""The interface through which a script drives a store, whichever protocol that runs."""
 
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
@@ -21,15 +21,18 @@ class Content(NamedTuple):
     """What a message between two members carries."""
 
     label: str
-    """For its arrow."""
+    """The label of the message's arrow."""
     phrase: str
-    """For a sentence: "node-1 receives PHRASE from node-0"."""
+    """The message within a sentence: "node-1 receives PHRASE from node-0"."""
     is_detail: bool = False
-    """It changes no copy. Such a message is shown only as part of a request with `show = "messages"`."""
+    """Whether the message changes no copy.
+
+    Such a message is shown only in a request with `show = "messages"`.
+    """
 
 
 class Store:
-    """The members of one store in a simulated world."""
+    """The members of one store in a simulation."""
 
     world: World[Any]
     names: Sequence[str]
@@ -51,7 +54,7 @@ class Store:
         raise NotImplementedError
 
     def state(self) -> tuple[Panel, ...]:
-        """Returns the state that explains what clients get."""
+        """Returns the panels that show the state behind the clients' results."""
         return ()
 
     def content(self, frame: TraceEvent) -> Content | None:

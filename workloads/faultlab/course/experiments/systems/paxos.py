@@ -52,7 +52,7 @@ class PacedProposer(Proposer):
 
 
 class _Scheduler(Transport):
-    """The adversary of the FLP theorem. It loses nothing and changes nothing: it only delays messages."""
+    """The adversary of the FLP theorem. It only delays messages, and never loses or changes one."""
 
     def __init__(self, stage: "PaxosStage") -> None:
         super().__init__(stage.world)
@@ -81,7 +81,7 @@ class _Scheduler(Transport):
                 self._release(held)
 
     def stop(self) -> None:
-        """Sends all that it holds, and holds no more."""
+        """Sends all held messages, and holds back no further ones."""
         self.aim = None
         for held in list(self._held):
             self._release(held)
@@ -166,9 +166,8 @@ class PaxosStage(HostedStage):
         facts = super().facts(operations) | decision_facts(operations)
         facts["ballots"] = len(self._ballots)
         facts["messages_lost"] = self._lost
-        waited_ns = (self._decided_ns or self.world.loop.now) - min(
-            (op.start for op in operations), default=0
-        )
+        began_ns = min((operation.start for operation in operations), default=0)
+        waited_ns = (self._decided_ns or self.world.loop.now) - began_ns
         facts["undecided_s"] = round(waited_ns / 1e9, 2)
         return facts
 
@@ -185,13 +184,12 @@ def paxos_member(world: HostedWorld, name: str) -> Member:
     if role != "acceptor" and protocol.chosen is not None:
         return Member(name=name, role=role, caption=f"chosen: {protocol.chosen.decode()}", tone="good")
     verb = "promised" if role == "acceptor" else "ballot"
-    return Member(
-        name=name, role=role, caption=f"{verb} {ballot_text(durable.ballot)}" * bool(durable.ballot[0])
-    )
+    caption = f"{verb} {ballot_text(durable.ballot)}" if durable.ballot[0] else ""
+    return Member(name=name, role=role, caption=caption)
 
 
 def label_of(message: Any) -> str:
-    """Returns a message in a few words; nothing for one that only repeats a question."""
+    """Returns the label of a message's arrow, or "" for a message that only repeats a question."""
     match message:
         case Prepare(ballot=ballot) | Promise(ballot=ballot, value=None):
             return f"{type(message).__name__} {ballot_text(ballot)}"
@@ -205,7 +203,7 @@ def label_of(message: Any) -> str:
 
 
 def _in_words(message: Any) -> str:
-    """Says what a message is, with its name beside that."""
+    """Describes a message in plain words, followed by its name in the protocol."""
     number = ballot_text(message.ballot)
     match message:
         case Prepare():

@@ -2,7 +2,7 @@
 
 `show` may have `elections`, `votes` (their messages), `heartbeats` (the first that arrive, and the first
 that are lost), `appends` (the messages of scripted writes), `outcomes` (whenever the background requests
-start or stop succeeding), and for the captions `logs` or `values` (of the key x) in the place of the term.
+start or stop succeeding), and for the captions `logs` or `values` (of the key x) instead of the term.
 
 The fault `timeout` makes a follower's election timer run out now. A command that ends with `#NUMBER` is sent
 with that number within a session.
@@ -10,6 +10,7 @@ with that number within a session.
 
 from collections.abc import Sequence
 from functools import partial
+from itertools import chain
 from random import Random
 from typing import Annotated, Any
 
@@ -66,7 +67,7 @@ class _Settings(Table, frozen=True, kw_only=True):
 
 
 class _Unrandom(Random):
-    """Always picks the same place in a range."""
+    """A random generator whose `randrange` always returns the same share of the range."""
 
     share = 0.0
 
@@ -75,7 +76,7 @@ class _Unrandom(Random):
 
 
 class _Streams(Streams):
-    """Takes the chance out of some members' election timeouts."""
+    """Random streams in which some members' election timeouts are fixed."""
 
     def __init__(self, seed: int, fixed: dict[str, float]) -> None:
         self._fixed = {f"member/{member}": share for member, share in fixed.items()}
@@ -183,10 +184,12 @@ class RaftStage(Stage):
             self._show_outcome(call)
 
     def _show_outcome(self, call: Call) -> None:
-        """Shows a background request if it ends otherwise than the last, or first succeeds after a fault."""
+        """Shows a background request if its outcome differs from the last, or is the first success after a
+        fault.
+        """
         succeeds, kind = call.outcome == "ok", "read" if call.words[0] == "GET" else "write"
-        after = len([at_ns for at_ns in self.changes_ns if at_ns <= call.start_ns])
-        is_first_success = succeeds and self.story.first((call.client, after))
+        fault_changes = len([at_ns for at_ns in self.changes_ns if at_ns <= call.start_ns])
+        is_first_success = succeeds and self.story.first((call.client, fault_changes))
         if self._succeeds.get(call.client) == succeeds and not is_first_success:
             return
         self._succeeds[call.client] = succeeds
@@ -227,7 +230,9 @@ class RaftStage(Stage):
         return f"{self.resolve('leader')} is the leader. The others are followers."
 
     def closing(self) -> str:
-        leaders = [each.machine.name for each in self.world.processes() if each.node.core.role == "leader"]
+        leaders = [
+            process.machine.name for process in self.world.processes() if process.node.core.role == "leader"
+        ]
         if len(leaders) > 1:
             return f"The run ends while {listed(leaders)} each believe that they lead."
         return (
@@ -290,26 +295,29 @@ class RaftStage(Stage):
     def on_message(self, message: Any, arrow: Message) -> None:
         match message:
             case VoteRequest(pre_vote=False) if self._is_early(message.term):
-                what = "a vote request (RequestVote)"
-                self._show_round("votes", arrow, (message.sender, message.term), "RequestVote", what)
+                phrase = "a vote request (RequestVote)"
+                self._show_round("votes", arrow, (message.sender, message.term), "RequestVote", phrase)
             case VoteResponse(pre_vote=False) if self._is_early(message.term) and self._shows("votes"):
                 self._show_vote(message, arrow)
             case Heartbeat() if self._is_first_of_its_kind(message, arrow):
-                what = "a heartbeat (an empty AppendEntries)"
-                self._show_round("heartbeats", arrow, (message.term, message.round), "heartbeat", what)
+                phrase = "a heartbeat (an empty AppendEntries)"
+                self._show_round("heartbeats", arrow, (message.term, message.round), "heartbeat", phrase)
             case Append(entries=[*_, last]) if not arrow.lost or self.story.first((arrow, last.index)):
-                what = f"entry {last.index} (AppendEntries)"
-                self._show_round("appends", arrow, message.term, f"AppendEntries {last.index}", what)
+                phrase = f"entry {last.index} (AppendEntries)"
+                self._show_round("appends", arrow, message.term, f"AppendEntries {last.index}", phrase)
             case AppendResponse(rejected=False):
-                what = f"“stored {message.index}” (the reply to AppendEntries)"
-                self._show_round("appends", arrow, message.term, f"stored {message.index}", what)
+                phrase = f"“stored {message.index}” (the reply to AppendEntries)"
+                self._show_round("appends", arrow, message.term, f"stored {message.index}", phrase)
 
     def _show_round(self, topic: str, arrow: Message, round_: object, label: str, what: str) -> None:
-        """`label` is for the arrow, and `what` for the sentence."""
+        """Adds an arrow to its round if the topic is shown.
+
+        `label` is for the arrow, `phrase` for the sentence.
+        """
         if self._shows(topic):
             labelled = msgspec.structs.replace(arrow, label=label)
-            words = partial(exchange, what=what)
-            self.story.add_to_round((label, round_), labelled, words, routine=topic == "heartbeats")
+            describe = partial(exchange, what=what)
+            self.story.add_to_round((label, round_), labelled, describe, routine=topic == "heartbeats")
 
     def _show_vote(self, vote: VoteResponse, arrow: Message) -> None:
         text = (
@@ -321,13 +329,13 @@ class RaftStage(Stage):
         if arrow.lost:
             text += " The answer does not arrive."
         if vote.granted:
-            # The picture from before the vote is counted, because winning has a step of its own.
+            # The snapshot is taken before the vote is counted, because winning has a step of its own.
             self.story.add_at_once(text, [arrow])
         else:
             self.story.add(text, [arrow], essential=False)
 
     def _is_early(self, term: int) -> bool:
-        """Elections that fail repeat themselves, so only the first are shown in detail."""
+        """Returns whether a term is at most two after the last won, as failing elections are all alike."""
         return term <= self._latest_won + 2
 
     def _is_first_of_its_kind(self, heartbeat: Heartbeat, arrow: Message) -> bool:
@@ -375,8 +383,8 @@ class RaftStage(Stage):
         return process.node
 
     def _numbers_requests(self) -> bool:
-        requests = [request for client in self.experiment.clients.values() for request in client.script]
-        return any("#" in request.send for request in requests)
+        scripts = (client.script for client in self.experiment.clients.values())
+        return any("#" in request.send for request in chain.from_iterable(scripts))
 
 
 def _unnumbered(words: list[str]) -> list[str]:

@@ -10,7 +10,7 @@ from faultlab.course.run import Run
 
 
 def run(table: Mapping[str, Any], seed: int) -> Run:
-    """Raises ExperimentError."""
+    """Runs a lesson's `[simulated]` table. Raises ExperimentError."""
     experiment = decode(table, Experiment)
     return Play(experiment, seed, _store_named(experiment.store)).run()
 

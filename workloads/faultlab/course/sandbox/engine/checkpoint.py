@@ -62,6 +62,7 @@ class _Pickler(pickle.Pickler):
         return NotImplemented if reduce is None else reduce(self, value)
 
     def share(self, value: object) -> Any:
+        """Stores a value by reference, so that all copies share it."""
         self.shared.append(value)
         return _shared, (len(self.shared) - 1,)
 
@@ -99,7 +100,7 @@ class _Pickler(pickle.Pickler):
 
 
 class _Reference:
-    """Stands for a shared object that pickle would copy without asking, such as a dict."""
+    """Wraps an object that should be shared, but that pickle would copy without asking, such as a dict."""
 
     def __init__(self, value: object) -> None:
         self.value = value
@@ -107,6 +108,7 @@ class _Reference:
 
 @lru_cache(maxsize=1024)
 def _interned(content: Content) -> Content:
+    """Returns a recent equal value if there is one, so that equal contents share their memory."""
     return content
 
 
@@ -141,7 +143,7 @@ class _Unpickler(pickle.Unpickler):
 
 
 def _shared(number: int) -> object:
-    """Only a name in the pickle: `_Unpickler` puts a look-up among the shared objects in its place."""
+    """A placeholder in the pickle, which `_Unpickler` replaces by a look-up among the shared objects."""
     raise NotImplementedError
 
 

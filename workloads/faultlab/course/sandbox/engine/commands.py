@@ -21,7 +21,7 @@ from .view import view
 _MOST_TICKS: Final = 50
 
 _latest: dict[str, Session] = {}
-"""At most one, under the link of its latest view."""
+"""At most one session, under the link of its latest view."""
 
 
 def show(link: str) -> View:
@@ -30,7 +30,7 @@ def show(link: str) -> View:
 
 
 def act(link: str, action: str) -> View:
-    """Does something new, such as `crash node-0`."""
+    """Performs a new action, such as `crash node-0`."""
     return _run(link, lambda session: session.act(*session.setup.parse(action)))
 
 
@@ -73,6 +73,7 @@ def configure(link: str, name: str, value: str) -> View:
 
 
 def _run(link: str, command: Callable[[Session], None]) -> View:
+    """Runs a command on the session of a link, replaying it if it is not the latest, and returns the view."""
     if link not in _latest:
         start = parse_link(link)
         while _latest:
@@ -85,6 +86,6 @@ def _run(link: str, command: Callable[[Session], None]) -> View:
     except CourseError:
         _latest[link] = session
         raise
-    shown = view(session)
-    _latest[shown.link] = session
-    return shown
+    next_view = view(session)
+    _latest[next_view.link] = session
+    return next_view

@@ -28,7 +28,7 @@ class Call:
     """The command."""
     f: str
     value: Any = None
-    """`f` and `value` are those of a history."""
+    """`f` and `value` are what the history records."""
     number: int = 0
     start_ns: int = 0
     end_ns: int | None = None
@@ -39,7 +39,7 @@ class Call:
 
     @property
     def written(self) -> str | None:
-        """The value that it writes, which no other call does; None for a read."""
+        """The value that the call writes, which no other call writes; None for a read."""
         return None if self.f == "read" else self.words[-1]
 
 
@@ -83,10 +83,10 @@ class History:
         nothing before that, and each such write would double the orders that the checker has to try.
         """
         if self._has_news and self.result == "valid":
-            matter = {
+            relevant = {
                 call.number for call in self.calls if call.outcome == "ok" or call.written in self._seen
             }
-            events = [Event(*fields) for fields in self._events if fields[0] in matter]
+            events = [Event(*fields) for fields in self._events if fields[0] in relevant]
             checked = check(events, self._model, memory_limit_mb=_CHECK_LIMIT_MB)
             self.result = checked.result
             self._blamed = {int(operation.process) for operation in checked.window}

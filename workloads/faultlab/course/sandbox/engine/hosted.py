@@ -28,7 +28,7 @@ class HostedPlayground(Playground):
     world: HostedWorld
 
     def content(self, message: Message) -> Content:
-        """Names one message."""
+        """Returns the label and text of one message."""
         raise NotImplementedError
 
     def host(
@@ -40,7 +40,7 @@ class HostedPlayground(Playground):
         streams: Streams,
         trace: Trace,
     ) -> HostedWorld:
-        """Returns the world of `system`, watched as `faultlab sim` watches `simulated`."""
+        """Returns a simulation of `system`, checked as `faultlab sim` checks `simulated`."""
         self._decode = msgspec.msgpack.Decoder(list[system.messages]).decode  # type: ignore[name-defined]
         options = Options(
             roles=dict(roles), network=NO_LATENCY, disk_ns=1, drift=0.0, settings=dict(settings)

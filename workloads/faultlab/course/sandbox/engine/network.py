@@ -17,15 +17,15 @@ from faultlab.sim.world import World
 HOP_MS: Final = 20
 DELAY_MS: Final = 200
 MOST_FLIGHTS: Final = 80
-"""That a view shows."""
+"""The limit on the messages in flight that a view shows."""
 NO_LATENCY: Final = NetworkOptions(delay_ns=0)
-"""The options for a world whose transport is `HeldTransport`, which adds the latency itself."""
+"""The options for a simulation whose transport is `HeldTransport`, which adds the latency itself."""
 
 Fate = Literal["received", "queued", "ignored", "lost"]
 
 
 class Content(NamedTuple):
-    """What a frame carries, in the words of `Flight`."""
+    """The description of a frame, as the fields of `Flight` with the same names."""
 
     label: str
     text: str
@@ -67,25 +67,28 @@ class HeldTransport(Transport):
         return [frame for frame in self._held.values() if (frame.source, frame.target) == (source, target)]
 
     def drop(self, frame: Frame) -> None:
-        """The frame never arrives."""
+        """Removes a frame, so that it never arrives."""
         del self._held[frame.number]
 
     def delay(self, frame: Frame) -> None:
-        """The frame arrives DELAY_MS later, so others may overtake it."""
+        """Makes a frame arrive DELAY_MS later, so that others may overtake it."""
         frame.due_ns += DELAY_MS * MS
 
     def flights(self) -> tuple[Flight, ...]:
-        """Returns the frames. Of a flood, as after a long pause, the routine ones are left out first."""
-        places: Counter[tuple[str, str]] = Counter()
+        """Returns the frames in flight.
+
+        In a flood, as after a long pause, routine ones are left out first.
+        """
+        positions: Counter[tuple[str, str]] = Counter()
         flights, now_ns = [], self._loop.now
         for frame in self._held.values():
-            places[frame.source, frame.target] += 1
+            positions[frame.source, frame.target] += 1
             flights.append(
                 Flight(
                     number=frame.number,
                     source=frame.source,
                     target=frame.target,
-                    place=places[frame.source, frame.target],
+                    place=positions[frame.source, frame.target],
                     flown_ms=round((now_ns - frame.sent_ns) / MS, 1),
                     left_ms=round((frame.due_ns - now_ns) / MS, 1),
                     **frame.content._asdict(),

@@ -15,7 +15,7 @@ _VERBS: Final[dict[Fate, tuple[str, str]]] = {
     "queued": ("is paused, and has yet to read", "are paused, and have yet to read"),
     "lost": ("never gets", "never get"),
 }
-"""For one receiver, and for several."""
+"""The verb phrases for one receiver and for several."""
 
 
 class _Sentence(NamedTuple):
@@ -30,7 +30,7 @@ class _Arrival(NamedTuple):
 
 
 class News:
-    """What has happened since `take` was last called."""
+    """Collects what has happened since `take` was last called."""
 
     def __init__(self) -> None:
         self._action: _Sentence | None = None
@@ -54,7 +54,8 @@ class News:
 
     def take(self, position: int) -> list[Note]:
         """Returns the sentences, causes before their effects, and forgets them."""
-        notes, sentences = [], []
+        notes: list[Note] = []
+        sentences: list[_Sentence] = []
         if self._action is not None:
             at_ms, text, _ = self._action
             notes.append(Note(position=position, at_ms=at_ms, text=text, by_student=True))
@@ -67,7 +68,10 @@ class News:
 
 
 def _sentences(text: str, fate: Fate, arrivals: list[_Arrival]) -> list[_Sentence]:
-    """Senders that have reached the same receivers share a sentence, as do all answers to a broadcast."""
+    """Describes the arrivals of one kind of message.
+
+    Senders that reached the same receivers share a sentence.
+    """
     receivers: dict[str, set[str]] = defaultdict(set)
     for _, frame in arrivals:
         receivers[frame.source].add(frame.target)

@@ -24,7 +24,7 @@ _ONE_VALUE: Final = "one value"
 
 
 class _PatientProposer(PacedProposer):
-    """A ballot takes 80 ms here, so the usual 50 to 150 ms would often end it early."""
+    """A proposer with longer pauses, since the usual 50 to 150 ms would often end a ballot of 80 ms."""
 
     pause_ticks = (40, 80)
 
@@ -111,5 +111,8 @@ class PaxosPlayground(HostedPlayground):
             self.outcomes.add("two values")
 
     def _is_repeated(self, proposer: str, accepted: Accepted) -> bool:
-        """A proposer that knows no chosen value keeps asking, and gets the same answers."""
+        """Returns whether the proposer has this reply already.
+
+        It keeps asking while it knows no chosen value.
+        """
         return bool(self.world.protocols[proposer].accepted.get(accepted.sender) == accepted.ballot)

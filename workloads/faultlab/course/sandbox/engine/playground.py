@@ -36,7 +36,7 @@ _REASONS: Final = {"-NOTLEADER": "no leader", "-UNAVAILABLE": "no quorum"}
 
 
 class Playground:
-    """One run."""
+    """One simulated system, which carries out a student's actions and reports what follows."""
 
     invariants: ClassVar[Mapping[str, str]]
     """What the system's observer checks: each name with its rule."""
@@ -65,7 +65,7 @@ class Playground:
         return "register"
 
     def build(self, streams: Streams, trace: Trace) -> World[Any]:
-        """Returns the world, with no member started."""
+        """Returns the simulation, with no member started."""
         raise NotImplementedError
 
     def member(self, name: str) -> Member:
@@ -77,7 +77,7 @@ class Playground:
         raise NotImplementedError
 
     def describe(self, channel: int, payload: bytes) -> Content:
-        """Names what a frame carries."""
+        """Returns the label and text of a frame."""
         raise NotImplementedError
 
     def write_call(self, name: str) -> Call:
@@ -92,7 +92,7 @@ class Playground:
         """Hands a request to its member, which is running."""
         raise NotImplementedError
 
-    # What it may override, besides `obstacle` and `perform` for verbs of its own.
+    # Hooks that a system may override, besides `find_obstacle` and `perform` for verbs of its own.
 
     def start(self) -> None:
         """Starts the members, and returns once they serve."""
@@ -123,7 +123,7 @@ class Playground:
         return call.value if call.f in _ANSWERED_WITH_OK else plain(result)
 
     def ignored(self, frame: Frame) -> bool:
-        """Whether the member that has just received a frame has chosen not to answer it."""
+        """Returns whether the member that has just received a frame has chosen not to answer it."""
         del frame
         return False
 
@@ -159,8 +159,8 @@ class Playground:
             if name not in self.names():
                 return f"{name} is not a member"
         match action:
-            case Action("drop" | "delay", (source, target), place):
-                if len(self.transport.on_link(source, target)) < (place or 1):
+            case Action("drop" | "delay", (source, target), position):
+                if len(self.transport.on_link(source, target)) < (position or 1):
                     return "no such message is in flight"
             case Action("cut", (one, other)) if self.links.is_cut(one, other):
                 return "the link is cut already"
@@ -185,8 +185,8 @@ class Playground:
                 return self._send(self.write_call(name) if verb == "write" else self.read_call(name))
             case Action("crash" | "restart" | "pause" | "resume" as verb, (name,)):
                 return self._on_process(verb, name)
-            case Action("drop" | "delay" as verb, (source, target), place):
-                return self._on_frame(verb, self.transport.on_link(source, target)[(place or 1) - 1])
+            case Action("drop" | "delay" as verb, (source, target), position):
+                return self._on_frame(verb, self.transport.on_link(source, target)[(position or 1) - 1])
         return self._on_links(action)
 
     def _process_obstacle(self, verb: str, name: str) -> str:
@@ -270,6 +270,7 @@ class Playground:
         self.run_until(min(self.world.loop.now + duration_ns, self.origin_ns + MOST_TIME_MS * MS))
 
     def _step(self) -> None:
+        """Advances time to the next thing worth a note, or by `MAX_STEP_MS` at most."""
         loop = self.world.loop
         deadline_ns = loop.now + LONGEST_STEP_MS * MS
         while not self.news and loop.now < deadline_ns and not self.is_over:
@@ -329,7 +330,7 @@ class Playground:
         return f"You ask {call.member} to {call.text}."
 
     def answered(self, call: Call, result: Result, term: int | None) -> None:
-        """Takes a member's answer."""
+        """Records a member's answer in the history, and adds a note about it."""
         if call.outcome != "invoke":
             return
         if isinstance(result, str) and result.startswith("-"):
@@ -372,17 +373,23 @@ class Playground:
         return Verdict(result=self.history.result, text=self.history.summary(), checks=checks)
 
     def members(self) -> tuple[Member, ...]:
-        """Returns the members as the picture shows them."""
-        members = []
+        """Returns the members as the diagram shows them."""
+        members: list[Member] = []
         for name in self.names():
             machine = self.world.machines[name]
             if machine.process is None:
                 members.append(Member(name=name, state="down"))
             else:
-                own = self.member(name)
+                described = self.member(name)
                 state: Any = "paused" if machine.paused else "up"
                 members.append(
-                    Member(name=name, role=own.role, caption=own.caption, tone=own.tone, state=state)
+                    Member(
+                        name=name,
+                        role=described.role,
+                        caption=described.caption,
+                        tone=described.tone,
+                        state=state,
+                    )
                 )
         return tuple(members)
 

@@ -28,11 +28,17 @@ _BROKEN_BY_MARK: Final = {
     "read went back": ("monotonic reads", "a read has returned less than an earlier one"),
     _DISCARDED: ("writes in order", "a write got a lower timestamp than one acknowledged before it began"),
 }
-"""The simulator only notes these where the settings allow them. A student wants to see them all the same."""
+"""The invariant and description for each mark of the simulator.
+
+It only marks these where the settings allow them, but a student wants to see them all the same.
+"""
 
 
 class QuorumPlayground(HostedPlayground):
-    """With vector clocks, a write replaces the values that the client at its member has read last."""
+    """The playground of the leaderless store.
+
+    With vector clocks, a write replaces the values that the client at its member has read last.
+    """
 
     invariants: ClassVar = {
         "fresh reads": "A read finds every write that was acknowledged before it began.",
@@ -52,7 +58,7 @@ class QuorumPlayground(HostedPlayground):
         chosen = self.settings
         self._watch = QuorumWatch()
         self._last_read: dict[str, tuple[str, list[str]]] = {}
-        """By member: the context and the values."""
+        """The context and the values that the client at each member read last."""
         settings = {
             "copies": chosen["n"],
             "writeQuorum": chosen["w"],
@@ -78,10 +84,12 @@ class QuorumPlayground(HostedPlayground):
         text = f"write {KEY} = {value}"
         if not self._has_vectors:
             return Call(name, text, ["SET", KEY, value], "write", value)
-        context, seen = self._last_read.get(name, ("", []))
-        if seen:
-            text += f" in place of {' and '.join(seen)}"
-        return Call(name, text, ["MVSET", KEY, context, value], "update", {"value": value, "replaces": seen})
+        context, replaced = self._last_read.get(name, ("", []))
+        if replaced:
+            text += f" in place of {' and '.join(replaced)}"
+        return Call(
+            name, text, ["MVSET", KEY, context, value], "update", {"value": value, "replaces": replaced}
+        )
 
     def read_call(self, name: str) -> Call:
         return Call(name, f"read {KEY}", ["MVGET" if self._has_vectors else "GET", KEY], "read")

@@ -1,7 +1,7 @@
 """The lab's Raft store in the sandbox, with the simulator's invariants and its supervisor for membership."""
 
 from collections.abc import Sequence
-from itertools import combinations
+from itertools import chain, combinations
 from typing import Any, ClassVar, Final, cast
 
 from msgspec.structs import replace
@@ -37,13 +37,13 @@ from .playground import Playground
 _TICK_MS: Final = 20
 _HEARTBEAT_TICKS: Final = 5
 _FIRST_ELECTION_MS: Final = 330
-"""Until node-0 is elected and its followers know that its first entry is committed."""
+"""The time until node-0 is elected and its followers know that its first entry is committed."""
 _LATEST_COLUMNS: Final = 5
 _NEVER_BYTES: Final = 1 << 30
 
 
 class RaftPlayground(Playground):
-    """node-0 leads at the start."""
+    """The playground of the Raft store, in which node-0 leads at the start."""
 
     invariants: ClassVar = {
         "election safety": "A term has at most one leader.",
@@ -88,7 +88,7 @@ class RaftPlayground(Playground):
         self._acknowledged: list[tuple[bytes, int]] = []
         """Each acknowledged write's command, and the term in which it was acknowledged."""
         self._in_touch: dict[str, set[str]] = {}
-        """For each leader, the members whose link to it has worked ever since its election."""
+        """Maps each leader to the members whose link to it has worked ever since its election."""
         self._supervisor = Supervisor(self.world, period_ns=_HEARTBEAT_TICKS * _TICK_MS * MS)
         self._supervisor.start()
         self._time_out(self.world.options.names[0])
@@ -99,13 +99,13 @@ class RaftPlayground(Playground):
     # Actions.
 
     def obstacle(self, action: Action) -> str:
-        wanted = self._supervisor.wanted
+        desired_members = self._supervisor.wanted
         match action:
             case Action("add", (name,)):
-                return f"{name} is a member already" if name in wanted else ""
-            case Action("remove", (name,)) if name not in wanted:
+                return f"{name} is a member already" if name in desired_members else ""
+            case Action("remove", (name,)) if name not in desired_members:
                 return f"{name} is not a member, or is being removed already"
-            case Action("remove", (name,)) if len(wanted) == 1:
+            case Action("remove", (name,)) if len(desired_members) == 1:
                 return f"{name} is the last member"
             case Action("timeout", (name,)) if not super().obstacle(action):
                 if self._core(name).role == "leader":
@@ -115,17 +115,17 @@ class RaftPlayground(Playground):
         return super().obstacle(action)
 
     def perform(self, action: Action) -> str:
-        wanted = self._supervisor.wanted
+        desired_members = self._supervisor.wanted
         match action:
             case Action("timeout", (name,)):
                 self._time_out(name)
                 return f"You let the election timer of {name} run out."
             case Action("add", (name,)):
                 self.world.machines[name].held.clear()
-                self._supervisor.want(sorted([*wanted, name]))
+                self._supervisor.want(sorted([*desired_members, name]))
                 return f"You ask the leader to add {name}. It gets a vote once it has caught up."
             case Action("remove", (name,)):
-                self._supervisor.want(other for other in wanted if other != name)
+                self._supervisor.want(other for other in desired_members if other != name)
                 return f"You ask the leader to remove {name}."
         return super().perform(action)
 
@@ -162,7 +162,7 @@ class RaftPlayground(Playground):
         return [name for name, machine in self.world.machines.items() if machine.process or name in in_use]
 
     def members(self) -> tuple[Member, ...]:
-        members = []
+        members: list[Member] = []
         for member in super().members():
             is_waiting = member.state == "down" and not self.world.machines[member.name].held
             members.append(Member(name=member.name, role="to be added") if is_waiting else member)
@@ -179,7 +179,7 @@ class RaftPlayground(Playground):
         return Member(name=name, role=role, caption=caption, tone=ROLE_TONES.get(role, "plain"))
 
     def timers(self) -> dict[str, float]:
-        timers = {}
+        timers: dict[str, float] = {}
         for process in self.world.processes():
             if process.node.core.role != "leader":
                 elapsed, timeout = process.node.core.election_timer
@@ -187,7 +187,7 @@ class RaftPlayground(Playground):
         return timers
 
     def state(self) -> tuple[Panel, ...]:
-        # The picture beside the panels has the terms and timers too, so the logs come first.
+        # The diagram beside the panels has the terms and timers too, so the logs come first.
         panels = raft_state(self.world, self.names())
         logs = [_latest_part(panel) for panel in panels if isinstance(panel, Logs)]
         return (*logs, *(panel for panel in panels if not isinstance(panel, Logs)))
@@ -226,7 +226,7 @@ class RaftPlayground(Playground):
                 self.tell(f"{name} is no longer a member, and is shut down.")
 
     def on_send(self, name: str) -> None:
-        # A candidate that tries again keeps its role, so no event tells of its new term.
+        # A candidate that tries again keeps its role, so no event reports its new term.
         if self._roles.get(name) == "candidate" and self._core(name).role == "candidate":
             self._campaigned(name, self._core(name).term)
 
@@ -255,13 +255,13 @@ class RaftPlayground(Playground):
 
     def notice(self) -> None:
         super().notice()
-        for name, in_touch in self._in_touch.items():
-            in_touch -= {other for other in in_touch if self.links.is_cut(name, other)}
+        for name, connected in self._in_touch.items():
+            connected -= {other for other in connected if self.links.is_cut(name, other)}
         latest = map(self.world.latest_process, self.world.machines)
         logs = [process.node.core.entries for process in latest if process is not None]
         if any(_differ(*pair) for pair in combinations(logs, 2)):
             self.outcomes.add("rival entries")
-        stored = {entry.data for log in logs for entry in log}
+        stored = {entry.data for entry in chain.from_iterable(logs)}
         if any(command not in stored for command, _ in self._acknowledged):
             self.outcomes.add("write erased")
         leader = self.world.leader()
@@ -292,7 +292,8 @@ def _command(call: Call) -> bytes:
 
 def _latest_part(panel: Logs) -> Logs:
     """Folds all but the latest columns into one. A lesson's logs have few terms, but these can have many."""
-    columns = sorted({entry.first for log in panel.logs for entry in log.entries})
+    entries_of_all = chain.from_iterable(log.entries for log in panel.logs)
+    columns = sorted({entry.first for entry in entries_of_all})
     if len(columns) <= _LATEST_COLUMNS + 1:
         return panel
     first_shown, logs = columns[-_LATEST_COLUMNS], []
@@ -308,7 +309,7 @@ def _latest_part(panel: Logs) -> Logs:
 
 
 def _differ(log: Sequence[messages.Entry], other: Sequence[messages.Entry]) -> bool:
-    """By log matching, two logs that differ anywhere differ at the end of the shorter one."""
+    """Returns whether two logs conflict. By log matching, comparing at the shorter one's end is enough."""
     length = min(len(log), len(other))
     return length > 0 and log[length - 1].term != other[length - 1].term
 

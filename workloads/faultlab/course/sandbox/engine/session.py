@@ -16,9 +16,12 @@ from .playground import LONGEST_STEP_MS, Playground
 from .tape import TICK, Tape
 
 _WORK_BETWEEN_CHECKPOINTS: Final = 150
-"""In events of the simulator. Going back replays at most this many, and those of one more action."""
+"""The work is counted in the simulator's events.
+
+Going back replays at most this many, and those of one more action.
+"""
 _WORK_OF_AN_ACTION: Final = 15
-"""Besides its events, for the checks that follow it."""
+"""The work charged for the checks that follow an action, in addition to its events."""
 _WORK_BY_VERB: Final = {"wait": 0, "restart": _WORK_BETWEEN_CHECKPOINTS}
 """A restart reads the member's whole log, which should never have to be repeated."""
 _POSITION = attrgetter("position")
@@ -35,17 +38,17 @@ class Session:
         self.position = 0
         self.playground = _new_playground(self.setup)
         self._notes: list[Note] = []
-        """Those of the whole tape, as far as `_reached`."""
+        """The notes of the whole tape, as far as `_reached`."""
         self._reached = self._work = 0
         self._prepare()
         self._checkpoints = {0: Checkpoint(self.playground)}
-        """By position, in ascending order."""
+        """The checkpoints by position, in ascending order."""
         self.go(self.tape.end)
         if start.at is not None:
             self.go(start.at)
 
     def start(self) -> Start:
-        """Returns what reproduces this session."""
+        """Returns the `Start` that reproduces this session."""
         at = None if self.position == self.tape.end else self.position
         return replace(self._start, actions=tuple(self.tape.texts), at=at)
 
@@ -55,7 +58,7 @@ class Session:
         return tuple(self._notes[max(0, count - most) : count])
 
     def act(self, action: Action) -> None:
-        """Does something at the current position, and forgets what had followed. Raises CourseError."""
+        """Performs an action at the current position, and forgets what had followed. Raises CourseError."""
         if action.verb in ("wait", "step") and self.playground.is_over:
             raise CourseError(
                 f"the {MOST_TIME_MS // 1000} s of this sandbox are over; go back, or start again"
@@ -96,7 +99,10 @@ class Session:
         self.go(self._notes[earlier - 1].position if earlier else 0)
 
     def play(self, ticks: int) -> None:
-        """Lets so many ticks pass. On the tape, it takes any other action alone, so that each can be seen."""
+        """Lets up to `ticks` ticks pass.
+
+        On the tape, any other action is played alone, so that each can be seen.
+        """
         if self.position == self.tape.end:
             self.act(Action("wait", number=ticks * TICK_MS))
             return

@@ -10,7 +10,7 @@ TICK: Final = Action("wait", number=TICK_MS)
 
 
 class Tape:
-    """Consecutive waits are one action, so playing does not make a link longer."""
+    """A student's actions in order. Consecutive waits are merged, so playing does not make a link longer."""
 
     def __init__(self, actions: Iterable[Action] = ()) -> None:
         self.actions: list[Action] = []
@@ -37,7 +37,7 @@ class Tape:
         self._ends.append(end)
 
     def after(self, position: int) -> Action:
-        """Returns what leads from a position before the end to the next one."""
+        """Returns the action that leads from a position before the end to the next one."""
         action = self.actions[bisect_right(self._ends, position)]
         return TICK if action.verb == "wait" else action
 

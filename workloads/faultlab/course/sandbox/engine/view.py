@@ -33,10 +33,7 @@ def view(session: Session) -> View:
         waits_next=session.position == session.tape.end or session.tape.after(session.position) is TICK,
         now_ms=playground.now_ms,
         members=playground.members(),
-        offers={
-            name: tuple(verb for verb in verbs if not playground.obstacle(Action(verb, (name,))))
-            for name in playground.world.machines
-        },
+        offers={name: _possible_verbs(playground, name, verbs) for name in playground.world.machines},
         verbs=setup.verbs,
         left_column=playground.left_column(),
         timers=playground.timers(),
@@ -49,27 +46,27 @@ def view(session: Session) -> View:
     )
 
 
+def _possible_verbs(playground: Playground, name: str, verbs: list[str]) -> tuple[str, ...]:
+    """Returns the verbs that would have an effect on a machine now."""
+    return tuple(verb for verb in verbs if not playground.obstacle(Action(verb, (name,))))
+
+
 def _wires(playground: Playground) -> tuple[Wire, ...]:
     left = playground.left_column()
     return tuple(
-        Wire(one=one, other=other, cut=playground.links.is_cut(one, other))
-        for one, other in combinations(playground.names(), 2)
-        if not left or (one in left) != (other in left)
+        Wire(one=first, other=second, cut=playground.links.is_cut(first, second))
+        for first, second in combinations(playground.names(), 2)
+        if not left or (first in left) != (second in left)
     )
 
 
 def _controls(setup: Setup) -> tuple[Control, ...]:
-    return tuple(
-        Control(
-            name=setting.name,
-            title=setting.title,
-            chosen=spell(setup.settings[setting.name]),
-            options=tuple(
-                Option(spelled=spell(value), title=title) for value, title in setting.choices.items()
-            ),
-        )
-        for setting in setup.system.settings
-    )
+    controls: list[Control] = []
+    for setting in setup.system.settings:
+        options = tuple(Option(spelled=spell(value), title=title) for value, title in setting.choices.items())
+        chosen = spell(setup.settings[setting.name])
+        controls.append(Control(name=setting.name, title=setting.title, chosen=chosen, options=options))
+    return tuple(controls)
 
 
 def _task(challenge: Challenge, session: Session, start: Start) -> Task:

@@ -1,7 +1,7 @@
 """One client of a lock: acquire, enter, write, work, leave, release, over and over.
 
-Between its last check of its lease and its write it raises SIGWINCH, which is ignored. A tracer sees it, and
-can hold the client exactly there: at the one place where no check of its own can help it.
+Between its last check of its lease and its write it raises SIGWINCH, which is ignored. A tracer sees the
+signal, and can pause the client exactly there: at the one point where no check of its own can help it.
 """
 
 import signal
@@ -50,10 +50,12 @@ class Client:
     ) -> None:
         self.number = number
         self.hold: Hold | None = None
-        """The current hold."""
+        """The current tenure of the lock, or None."""
         self.on_call: Callable[[CallName, float, CallOutcome, str], None] = lambda *_: None
-        """Gets each call's name, duration in seconds, outcome and error. Unlike the history, which ends a
-        hold with its lease, it gets the time that the call really took."""
+        """Called with each call's name, duration in seconds, outcome and error.
+
+        Unlike the history, which ends a tenure with its lease, it gets the time that the call really took.
+        """
         self._locker: Locker | None = None
         self._config = config
         self._lease_s = config.lease_ms / 1000
@@ -87,11 +89,11 @@ class Client:
     def contend(self) -> None:
         """Makes one attempt to hold the lock and rests, or waits for the client's turn."""
         assert self._locker is not None, "the client is open"
-        crowd, left_s = self._turns.at(time.time(), self.number)
-        if self._turns.steps and self.number >= crowd:
+        contenders, left_s = self._turns.at(time.time(), self.number)
+        if self._turns.steps and self.number >= contenders:
             self._stopping.wait(left_s)
             return
-        hold = self._acquire(self._locker, crowd or None, min(self._wait_s, left_s))
+        hold = self._acquire(self._locker, contenders or None, min(self._wait_s, left_s))
         if hold is not None:
             self._work(self._locker, hold)
             self._stopping.wait(self._config.rest_ms / 1000)
@@ -123,7 +125,7 @@ class Client:
         self._recorder.is_ready()
 
     def _acquire(self, locker: Locker, crowd: int | None, wait_s: float) -> Hold | None:
-        """Makes one attempt. `crowd` is the current number of contenders, if that varies."""
+        """Makes one attempt to acquire the lock. `contenders` is their current number, if that varies."""
         attempt = self._recorder.begin(self.number, "acquire", crowd)
         began = time.monotonic()
         try:
@@ -149,47 +151,47 @@ class Client:
     def _await(self, locker: Locker, wait_s: float) -> Hold:
         """Waits for the lock, like `Locker.acquire`. Wake-ups are recorded as a separate operation that spans
         the wait, because they cost the servers work whatever the outcome."""
-        began, looks = time.monotonic(), locker.looks
+        began, attempts_before = time.monotonic(), locker.looks
         try:
             return locker.acquire(self._config.backend, self._lease_s, wait_s)
         finally:
-            wakes = locker.looks - looks - 1
+            wakes = locker.looks - attempts_before - 1
             if wakes > 0:
                 self._recorder.begin(self.number, WAIT, at=began).end("ok", wakes)
 
     @property
     def _name(self) -> str:
-        """Returns the name of the current hold, unique within the comparison."""
+        """The name of the current tenure, unique within the comparison."""
         return f"{self._config.name}/{self.number}-{self._holds}"
 
     def _work(self, locker: Locker, hold: Hold) -> None:
         """Runs the critical section."""
         self.hold = hold
-        over = threading.Event()
+        lost = threading.Event()
         token = "" if hold.token is None else str(hold.token)
         self._notify_guard("enter", "ENTER", token, self._until_ms(hold))
         if self._config.extend:
             name = self._name
 
-            def lose(_why: str) -> None:
-                over.set()
+            def on_lost(_why: str) -> None:
+                lost.set()
                 self._recorder.begin(self.number, LOST, name).end("ok", [name])
 
             with KeptHold(
                 locker,
                 hold,
                 self._lease_s,
-                lose,
+                on_lost,
                 notice_s=self._lease_s * NOTICE,
                 at_most_s=self._config.work_ms / 1000 + self._lease_s,
                 on_extended=self._extended,
             ) as kept:
-                self._write(lambda: kept.hold.valid_until, over)
-                self._stay(over)
+                self._write(lambda: kept.hold.valid_until, lost)
+                self._stay(lost)
             hold = kept.hold
         else:
-            self._write(lambda: hold.valid_until, over)
-            self._stay(over)
+            self._write(lambda: hold.valid_until, lost)
+            self._stay(lost)
         left_at = time.monotonic()
         self._guard.ask("LEAVE", self._config.backend, self._name)
         self._release(locker, hold, left_at)
@@ -218,7 +220,10 @@ class Client:
             self._report("write", began, "fail", STALE_TOKEN)
 
     def _notify_guard(self, f: str, command: str, *args: str | int) -> Any:
-        """Tells the guard of the present hold, and records it. Returns the answer, or the error."""
+        """Sends a command about the current tenure to the guard, and records it.
+
+        Returns the reply or the error.
+        """
         attempt = self._recorder.begin(self.number, f, self._name)
         (answer,) = self._guard.ask(command, self._config.backend, self._name, *args)
         if isinstance(answer, Exception):
@@ -229,8 +234,10 @@ class Client:
         return answer
 
     def _until_ms(self, hold: Hold) -> int:
-        """Returns a lower bound of the lease's end on the guard's clock, so that the guard never counts an
-        expired hold as valid."""
+        """Returns a lower bound of the lease's end on the guard's clock, or 0 if that clock cannot be read.
+
+        With a lower bound, the guard never counts an expired lease as valid.
+        """
         if self._ahead_s is None:
             (now_ms,) = self._guard.ask("CLOCK")
             if not isinstance(now_ms, int):
@@ -244,15 +251,15 @@ class Client:
             self._news.ask("EXTEND", self._config.backend, self._name, self._until_ms(hold))
 
     def _release(self, locker: Locker, hold: Hold, left_at: float) -> None:
-        """Releases the lock. The hold ends at `left_at`, or when its lease expired."""
+        """Releases the lock. The tenure ends at `left_at`, or when its lease expired."""
         value = [self._name, hold.token]
-        over = time.monotonic() >= hold.valid_until
+        expired = time.monotonic() >= hold.valid_until
         began = min(left_at, hold.valid_until)
         release = self._recorder.begin(self.number, "release", value, at=began)
         called = time.monotonic()
         try:
             locker.release(hold)
-            release.end("ok", value, at=hold.valid_until if over else None)
+            release.end("ok", value, at=hold.valid_until if expired else None)
             self._report("release", called)
         except LockError as error:
             # Either way nobody relies on it beyond its lease.

@@ -34,5 +34,5 @@ def import_locust_for_threads() -> None:
         sys.modules.setdefault(name, _Placeholder(name))
     with without_collections(), warnings.catch_warnings(record=True):  # about Locust's own dependencies
         importlib.import_module("locust")
-    # Locust handles SIGWINCH to resize its tables. Here the signal marks the moment before each write.
+    # Locust handles SIGWINCH to resize its tables. Here the signal marks the point before each write.
     signal.signal(signal.SIGWINCH, signal.SIG_DFL)

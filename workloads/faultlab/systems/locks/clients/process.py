@@ -42,7 +42,7 @@ STOPS_WITHIN_S: Final = 10.0
 
 
 class Lockers:
-    """Runs the clients of one lock; the admin port's `Observed`."""
+    """Runs the clients of one lock, and serves their status on the admin port."""
 
     def __init__(
         self, config: LockersConfig, listen: str, admin_port: int, load_port: int, dashboard: str = ""
@@ -219,7 +219,9 @@ class Lockers:
         """Returns the status in the format of a load pod."""
         recorder, totals = self._recorder, self._recorder.totals
         at_work = any(thread.is_alive() for thread in self._threads)
-        phase = ("finishing" if at_work else "finished") if self._stopping.is_set() else "running"
+        phase = "running"
+        if self._stopping.is_set():
+            phase = "finishing" if at_work else "finished"
         return LoadStatus(
             name=self._config.name,
             phase=phase,  # type: ignore[arg-type]

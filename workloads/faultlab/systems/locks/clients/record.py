@@ -30,7 +30,7 @@ class Recorder:
         self.holds = self.refused = self.unsure = self.lost = self.missed = 0
         self.first_completion_ns: int | None = None
         self.recent: deque[tuple[int, EventType]] = deque(maxlen=RECENT)
-        """When operations ended, and how."""
+        """The end time and outcome of recent operations."""
         self.acquired_ms: deque[float] = deque(maxlen=ACQUISITIONS)
         self.acquisitions = Durations()
         """The durations of all acquisitions."""
@@ -38,7 +38,7 @@ class Recorder:
         self._member = member
         self._events: list[Event] = []
         self._processes: dict[tuple[int, str], int] = {}
-        """Process numbers by client and lane; see `_place`."""
+        """Process numbers by client and lane; see `_get_lane`."""
         self._next_process = 0
         self._ended = 0
         self._lock = threading.Lock()
@@ -55,7 +55,7 @@ class Recorder:
         return attempt
 
     def end(self, attempt: "Attempt", outcome: EventType, value: Any, at_ns: int, error: str | None) -> None:
-        """Called by `Attempt.end`."""
+        """Records an attempt's outcome and updates the statistics. Called by `Attempt.end`."""
         with self._lock:
             at_ns = max(at_ns, attempt.began_ns)
             self.totals[outcome] += 1
@@ -68,8 +68,8 @@ class Recorder:
                     self.acquired_ms.append((at_ns - attempt.began_ns) / 1e6)
                     self.acquisitions.took((at_ns - attempt.began_ns) / 1e9)
             self.holds += attempt.f == "release"
-            shown = value if outcome == "ok" else attempt.value
-            self._add(attempt.process, outcome, attempt.f, shown, at_ns, error)
+            recorded_value = value if outcome == "ok" else attempt.value
+            self._add(attempt.process, outcome, attempt.f, recorded_value, at_ns, error)
             if outcome == "info":
                 # The operation may still be pending, so the client continues as a new process.
                 del self._processes[attempt.client, _place(attempt.f)]
@@ -86,7 +86,7 @@ class Recorder:
             return self._ended
 
     def history(self) -> list[bytes]:
-        """A line for each event, in the order of time."""
+        """Returns a JSON line for each event, in order of time."""
         with self._lock:
             events = sorted(self._events, key=attrgetter("time"))
         return [encode_event(event) + b"\n" for event in events]
@@ -124,7 +124,9 @@ class Recorder:
 
 def _place(f: str) -> str:
     """Returns the lane of an operation; concurrent lanes of a client are recorded as separate processes."""
-    return "lock" if f in OF_LOCKS else f if f == LOST else "guard"
+    if f in OF_LOCKS:
+        return "lock"
+    return f if f == LOST else "guard"
 
 
 class Attempt:

@@ -18,7 +18,7 @@ class TimeSlots(NamedTuple):
     """The number of clients in each step."""
     step_s: float
     turn: int
-    """Which of the locks this is, from 0."""
+    """This lock's position in the order of turns, from 0."""
     locks: int
 
     def at(self, time_s: float, number: int = 0) -> tuple[int, float]:
@@ -31,6 +31,6 @@ class TimeSlots(NamedTuple):
         left_s = self.step_s * (1 - LEAVING) - into_s
         if turn != self.turn or left_s <= 0:
             return 0, self.step_s - into_s
-        crowd = self.steps[step]
-        late_s = self.step_s * ARRIVING * number / crowd - into_s
-        return (0, late_s) if number < crowd and late_s > 0 else (crowd, left_s)
+        contenders = self.steps[step]
+        late_s = self.step_s * ARRIVING * number / contenders - into_s
+        return (0, late_s) if number < contenders and late_s > 0 else (contenders, left_s)

@@ -1,13 +1,13 @@
-"""The critical section of each lock, kept by somebody who sees all its clients.
+"""The critical section of each lock, kept by a guard that sees all its clients.
 
-A client says that it enters, writes, and says that it leaves. Each write goes to two registers: one takes
-whatever comes, the other refuses a token that is lower than the highest shown to it, at the entrance or with
-a write. So one run shows what a lock guarantees by itself, and what fencing adds. Each register has a ledger
-of who wrote, so that what it holds in the end can be compared with the acknowledged writes.
+A client reports that it enters, writes, and reports that it leaves. Each write goes to two registers. One
+takes every write. The other refuses a token that is lower than the highest shown to it, at the entrance or
+with a write. So one run shows what a lock guarantees by itself, and what fencing adds. Each register has a
+ledger of who wrote, so that its final content can be compared with the acknowledged writes.
 
-Two things can go wrong, and they are not the same. Holds *overlap* if one enters while another is inside and
-may still rely on its lease. A write is *stale* if a later hold has entered since the writer did: the writer
-was paused, or its packet was late.
+Two different things can go wrong. Tenures *overlap* if one enters while another is inside and may still rely
+on its lease. A write is *stale* if a later tenure has begun since the writer entered: the writer was paused,
+or its packet was late.
 """
 
 import time
@@ -35,25 +35,28 @@ from faultlab.runtime.hosted.protocol import Answer, MemberContext, Message, Pro
 
 MAX_LOCKS: Final = 64
 MAX_INSIDE: Final = 10_000
-"""Holds of one lock that the guard remembers; the oldest are forgotten, and their writes count as stale."""
+"""The tenures of one lock that the guard remembers.
+
+The oldest are forgotten, and their writes count as stale.
+"""
 
 MAX_LEDGER: Final = 500
-"""Writes that a register's ledger names; the oldest are forgotten, and only counted."""
+"""The writes that a register's ledger names. The oldest are forgotten, and only counted."""
 
 
 class Nothing(msgspec.Struct, frozen=True):
-    """The guard is never harmed in a run, and remembers nothing beyond its life."""
+    """The guard's durable state, which is empty, because no fault in a run targets the guard."""
 
 
 class Hold(msgspec.Struct):
-    """One client in the critical section."""
+    """One stay of a client in the critical section."""
 
     name: str
     token: int | None
     number: int
-    """The how-manieth hold it is."""
+    """The tenure's position in the order of entering, from 1."""
     until_ms: int
-    """When its lease ends, by the guard's clock; never later than its holder takes it to end."""
+    """When the lease ends, by the guard's clock. This is never later than the holder assumes."""
 
 
 class Register:
@@ -79,9 +82,9 @@ class Section:
     def __init__(self) -> None:
         self.holds: dict[str, Hold] = {}
         self.inside: dict[str, Hold] = {}
-        """The holds that have not left."""
+        """The tenures that have not left."""
         self.overlaps: dict[str, list[str]] = {}
-        """The ongoing overlaps: for each hold that entered second, the holds that it met."""
+        """The ongoing overlaps: for each tenure that entered second, the tenures that it met."""
         self.entered = 0
         self.highest_token = 0
         self.open = Register()
@@ -94,36 +97,36 @@ class Section:
         """How long the lock had been unavailable by then."""
 
     def given(self, now_ms: int) -> None:
-        """Somebody has got the lock."""
+        """Records that a client has got the lock, for the measure of availability."""
         if self._first_ms is None:
             self._first_ms = self._turned_ms = now_ms
         self._without_ms += _unusual(now_ms - self._turned_ms)
         self._turned_ms = now_ms
 
     def holders(self, now_ms: int) -> dict[str, int | None]:
-        """The holds that are inside with a valid lease, and their tokens."""
-        return {name: hold.token for name, hold in self.inside.items() if hold.until_ms > now_ms}
+        """Returns the tokens of the tenures that are inside with a valid lease, by name."""
+        return {name: tenure.token for name, tenure in self.inside.items() if tenure.until_ms > now_ms}
 
     def leases_left_ms(self, now_ms: int) -> dict[str, int]:
-        """The time left on the lease of each current holder."""
+        """Returns the time left on the lease of each current holder."""
         return {name: self.inside[name].until_ms - now_ms for name in self.holders(now_ms)}
 
     def seen(self, now_ms: int) -> LockCounts:
-        """The counts as of now."""
+        """Returns the counts, with the availability up to `now_ms`."""
         if self._first_ms is None or now_ms <= self._first_ms:
             return self.counts
-        without_ms = self._without_ms + _unusual(now_ms - self._turned_ms)
-        share = 1 - without_ms / (now_ms - self._first_ms)
+        unavailable_ms = self._without_ms + _unusual(now_ms - self._turned_ms)
+        share = 1 - unavailable_ms / (now_ms - self._first_ms)
         return msgspec.structs.replace(self.counts, available_percent=round(100 * share, 1))
 
 
 def _unusual(time_ms: int) -> int:
-    """How much of a gap between two holds counts as unavailable: all of it or none."""
+    """Returns how much of a gap between two tenures counts as unavailable: all of it or none."""
     return time_ms if time_ms > UNUSUAL_S * 1000 else 0
 
 
 class Guard(ProtocolRole[Nothing]):
-    """The only member of its group."""
+    """Keeps the critical sections and detects violations. It is the only member of its group."""
 
     def __init__(
         self, context: MemberContext, durable: Nothing, now: Callable[[], float] = time.monotonic
@@ -133,17 +136,17 @@ class Guard(ProtocolRole[Nothing]):
         self._sections: dict[str, Section] = {}
 
     def step(self, message: Message) -> None:
-        """A client's command; `system.py` says what each means."""
+        """Answers a client's command. `system.py` says what each command means."""
         if not isinstance(message, Request):
             return
         try:
-            answer = self._answer(message.command, [each.decode() for each in message.args])
+            answer = self._answer(message.command, [arg.decode() for arg in message.args])
         except (ValueError, KeyError) as error:
             answer = f"-ERR {message.command}: {error or type(error).__name__}"
         self.send(message.sender, Answer, answer)
 
     def tick(self) -> None:
-        """Counts change with time as well: a lock that nobody gets causes no requests."""
+        """Refreshes the status and ends expired overlaps, as an unavailable lock causes no requests."""
         now_ms = self._now_ms
         self.status_fields = {
             lock: {
@@ -164,17 +167,17 @@ class Guard(ProtocolRole[Nothing]):
             "lock_overlaps": (
                 "Holds that began while another could still rely on its lease.",
                 "lock",
-                {lock: each.overlaps for lock, each in counts.items()},
+                {lock: count.overlaps for lock, count in counts.items()},
             ),
             "lock_stale_writes": (
                 "Writes of a hold after which a later one had entered: a register without a check took them.",
                 "lock",
-                {lock: each.stale_accepted for lock, each in counts.items()},
+                {lock: count.stale_accepted for lock, count in counts.items()},
             ),
             "lock_stale_writes_refused": (
                 "Of these, those that a register refused which compares tokens.",
                 "lock",
-                {lock: each.stale_refused for lock, each in counts.items()},
+                {lock: count.stale_refused for lock, count in counts.items()},
             ),
         }
 
@@ -221,7 +224,9 @@ class Guard(ProtocolRole[Nothing]):
     def _report(
         self, event: str, message: str, what: TwoHolders | LateWrite, evidence: GuardEvidence
     ) -> None:
-        """The evidence is a separate event because readers of earlier releases expect it there."""
+        """Emits a violation, and its evidence as a separate event, where readers of earlier releases expect
+        it.
+        """
         about = _as_detail(what)
         self.emit(event, message, detail=about, facts=what)
         earlier = Evidence(
@@ -239,7 +244,7 @@ class Guard(ProtocolRole[Nothing]):
     def _enter(self, lock: str, section: Section, name: str, token: int | None, until_ms: int) -> str:
         now_ms = self._now_ms
         # A client that enters after its own lease has expired knows that, so this is not an overlap.
-        inside = [hold for hold in section.inside.values() if min(hold.until_ms, until_ms) > now_ms]
+        inside = [tenure for tenure in section.inside.values() if min(tenure.until_ms, until_ms) > now_ms]
         section.given(now_ms)
         section.entered += 1
         section.highest_token = max(section.highest_token, token or 0)
@@ -252,7 +257,7 @@ class Guard(ProtocolRole[Nothing]):
         section.counts = msgspec.structs.replace(counts, holds=counts.holds + 1)
         if inside:
             section.counts = msgspec.structs.replace(section.counts, overlaps=counts.overlaps + 1)
-            section.overlaps[name] = [hold.name for hold in inside]
+            section.overlaps[name] = [tenure.name for tenure in inside]
             first, left_ms = inside[-1].name, inside[-1].until_ms - now_ms
             overlap = TwoHolders(lock, name, first)
             self._report(
@@ -265,10 +270,10 @@ class Guard(ProtocolRole[Nothing]):
         return "+OK"
 
     def _write(self, lock: str, section: Section, name: str, value: str) -> list[int]:
-        """Whether the open register took it, and whether the fenced one did."""
-        hold = section.holds.get(name)
-        stale = hold is None or hold.number < section.entered
-        token = None if hold is None else hold.token
+        """Writes to both registers, and returns 1 or 0 for whether the open and the fenced one accepted."""
+        tenure = section.holds.get(name)
+        stale = tenure is None or tenure.number < section.entered
+        token = None if tenure is None else tenure.token
         before = section.fenced.value
         section.open.write(name, value)
         taken = token is None or token >= section.highest_token
@@ -285,15 +290,16 @@ class Guard(ProtocolRole[Nothing]):
             stale_accepted=counts.stale_accepted + 1,
             stale_refused=counts.stale_refused + (not taken),
         )
-        later = next((each.name for each in reversed(section.holds.values()) if each.name != name), "another")
-        hold, after = section.holds.get(name), section.fenced.value
+        latest_first = reversed(section.holds.values())
+        later = next((other.name for other in latest_first if other.name != name), "another")
+        tenure, after = section.holds.get(name), section.fenced.value
         was = "empty" if before is None else f'"{before}"'
         outcome = (
             f'accepted, the value changes from {was} to "{after}"'
             if taken
             else f"refused for its old token, the value stays {was}"
         )
-        token, highest_token = None if hold is None else hold.token, section.highest_token or None
+        token, highest_token = None if tenure is None else tenure.token, section.highest_token or None
         write = LateWrite(lock, name, later, accepted=taken, token=token, highest_token=highest_token)
         self._report(
             STALE_WRITE,
@@ -301,7 +307,7 @@ class Guard(ProtocolRole[Nothing]):
             write,
             GuardEvidence(
                 late_write=write,
-                lease_left_ms=None if hold is None else hold.until_ms - self._now_ms,
+                lease_left_ms=None if tenure is None else tenure.until_ms - self._now_ms,
                 before=before,
                 after=after,
                 highest_token=highest_token,
@@ -310,7 +316,7 @@ class Guard(ProtocolRole[Nothing]):
 
 
 def _as_detail(what: TwoHolders | LateWrite) -> str:
-    """The words, in a fixed order, that readers of earlier releases take from an event's `detail`."""
+    """Formats an event's `detail`, with the words in the order that readers of earlier releases expect."""
     if isinstance(what, TwoHolders):
         return f"{what.lock} {what.entered} {what.inside}"
     return f"{what.lock} {what.writer} {what.latest} {'accepted' if what.accepted else 'refused'}"

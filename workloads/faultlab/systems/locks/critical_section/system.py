@@ -1,4 +1,4 @@
-"""The guard, as its host knows it."""
+"""Describes the guard to its host."""
 
 from faultlab.runtime.hosted.protocol import Answer
 from faultlab.runtime.hosted.system import Command, HostedSystem

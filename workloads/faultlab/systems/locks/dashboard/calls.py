@@ -25,8 +25,10 @@ class CallCounts:
         self._closed_until_ms = 0
 
     def add(self, pod: str, backend: str, call: Call, now_s: float) -> str | None:
-        """Counts a call that was reported at this Unix time. Returns its error without the parts that vary,
-        or None if it succeeded."""
+        """Counts a call that was reported at the Unix time `now_s`.
+
+        Returns its error without the details that vary, or None if it succeeded.
+        """
         ended_ms = int(now_s * 1000 - call.age_ms)
         tick_end_ms = ended_ms - ended_ms % TICK_MS + TICK_MS
         # A backlog is left out of the ticks: drawn now, it would look like a burst of calls.

@@ -48,7 +48,7 @@ _NOTICE: Final = (
 
 
 class Dashboard:
-    """Locust's page for all clients of one comparison; the Faults tab's `ShownLoad`."""
+    """Locust's page for all clients of one comparison. It also provides the data of the Faults tab."""
 
     rate: float | None = None
     changes: Sequence[LoadChange] = ()

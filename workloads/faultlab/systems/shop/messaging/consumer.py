@@ -23,9 +23,9 @@ class Consumer:
     """Runs `handle` for each message, as a task of its own. A handler need not know about the others."""
 
     def __init__(self, member: Member, role: str, handle: Handler, *, replays: bool = False) -> None:
-        """`replays`: the member builds its state from the log's start in each life, and stores no offset.
+        """Starts consuming. A member that `replays` stores no offset, and reads its whole log at each start.
 
-        It takes one message at a time, so that every replay passes through the same states.
+        It then takes one message at a time, so that every replay passes through the same states.
         """
         self._member, self._role, self._handle, self._replays = member, role, handle, replays
         self._server = member.group["broker"][0]
@@ -68,7 +68,7 @@ class Consumer:
     async def _fetch(self) -> bool:
         """Takes the next messages. Returns False if the broker had nothing new. Raises Unavailable."""
         member, position = self._member, self._position
-        unfinished = tuple(each.number for each in self._unfinished)
+        unfinished = tuple(taken.number for taken in self._unfinished)
         fetch = Fetch(self._role, member.settings.poll_ms, self._limit, unfinished)
         if position is not None:
             fetch = position.locate(fetch)
@@ -116,7 +116,7 @@ class Consumer:
         await self._handle(delivery)
 
     def _oldest_unfinished(self, order: str) -> Delivery:
-        return next(each for each in self._unfinished if each.envelope.order.id == order)
+        return next(taken for taken in self._unfinished if taken.envelope.order.id == order)
 
     async def _acknowledge(self, delivery: Delivery) -> None:
         if self._position is None:

@@ -25,11 +25,13 @@ _SELECT: Final = (
 )
 _UNSENT: Final = Sql(_SELECT.format("NOT sent"))
 _ABOVE_LAST: Final = Sql(_SELECT.format(f"number > {_LAST_SENT}"))
-"""Wrong: a row gets its number at the insert and becomes visible at the commit, perhaps after higher ones."""
+"""A deliberately wrong query: a row gets its number at the insert, but becomes visible at the commit, perhaps
+after higher ones.
+"""
 
 
 def enqueue(envelope: Envelope) -> Sql:
-    """Publishes a message if the transaction that this is part of commits."""
+    """Returns a statement that has a message published if its transaction commits."""
     return Sql(_ENQUEUE, values={"envelope": msgspec.json.encode(envelope).decode()})
 
 
@@ -43,8 +45,10 @@ class Relay:
         member.tasks.spawn(self._run())
 
     def nudge(self, statements: Sequence[Sql]) -> None:
-        """Says that a transaction has ended, so that its message need not wait for the next poll."""
-        if all(each.text != _ENQUEUE for each in statements):
+        """Wakes the relay if a finished transaction's statements enqueued a message, to save waiting for a
+        poll.
+        """
+        if all(statement.text != _ENQUEUE for statement in statements):
             return
         self._nudged = True
         self._member.polled("relay", idle=False)

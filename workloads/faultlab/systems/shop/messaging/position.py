@@ -20,7 +20,10 @@ from ..member import DurableState
 from ..servers.commands import Delivery, Fetch
 
 _MOST_ORIGINS: Final = 64
-"""Older ones are forgotten. After a rewind their messages are handled again, and the inbox ignores them."""
+"""Older origins are forgotten.
+
+After a rewind their messages are handled again, and the inbox ignores them.
+"""
 _MOST_AHEAD: Final = 1000
 """A reader takes no more than this many messages beyond its stored offset, so a crash repeats no more."""
 
@@ -34,7 +37,7 @@ class _Taken:
 
 
 class LogPosition:
-    """Only `durable` survives a crash."""
+    """Tracks what a reader has taken from its log and acknowledged. Only `durable` survives a crash."""
 
     def __init__(self, durable: DurableState, *, skips_unfinished: bool = False) -> None:
         """`skips_unfinished` is the mistake of storing the offset after whichever message has finished."""
@@ -58,7 +61,7 @@ class LogPosition:
         return len(self._taken) >= _MOST_AHEAD
 
     def locate(self, fetch: Fetch) -> Fetch:
-        """Adds the place in the log at which to continue."""
+        """Returns the fetch with the position in the log at which to continue."""
         return fetch._replace(offset=self._offset, follows=self._follows)
 
     def rewind(self) -> None:
@@ -66,7 +69,7 @@ class LogPosition:
         self._offset, self._follows = 0, None
 
     def has_read(self, delivery: Delivery) -> bool:
-        """Whether a message was taken before a rewind."""
+        """Returns whether a message was taken before a rewind."""
         return delivery.number <= dict(self.read.origins).get(delivery.origin, -1)
 
     def skip(self, delivery: Delivery) -> None:
@@ -76,20 +79,20 @@ class LogPosition:
     def take(self, delivery: Delivery) -> None:
         """Notes the log's next message as read and unfinished."""
         self.skip(delivery)
-        others = [each for each in self.read.origins if each[0] != delivery.origin]
+        others = [(origin, last) for origin, last in self.read.origins if origin != delivery.origin]
         origins = (*others, (delivery.origin, delivery.number))
         self.read = DurableState(delivery.number + 1, origins[-_MOST_ORIGINS:])
         self._taken.append(_Taken(delivery, self.read))
 
     def acknowledge(self, delivery: Delivery) -> None:
         """Moves `durable` forward, but only up to the oldest message that is not acknowledged."""
-        for each in self._taken:
-            if each.delivery is delivery:
-                each.acknowledged = True
+        for taken in self._taken:
+            if taken.delivery is delivery:
+                taken.acknowledged = True
         while self._may_pass_oldest():
             self.durable = self._taken.popleft().position
 
     def _may_pass_oldest(self) -> bool:
         if self._skips_unfinished:
-            return any(each.acknowledged for each in self._taken)
+            return any(taken.acknowledged for taken in self._taken)
         return bool(self._taken) and self._taken[0].acknowledged

@@ -8,7 +8,7 @@ from .routes import topology
 
 
 class Publisher:
-    """The broker copies each message to the queue or the log of every role that subscribes to its kind."""
+    """Publishes to the broker, which copies each message to the queue or log of every subscribing role."""
 
     def __init__(self, member: Member) -> None:
         self._member = member
@@ -22,4 +22,4 @@ class Publisher:
             raise Unavailable(f"{self._server}: the queues are not declared yet")
         await member.execute(self._server, Publish(envelopes, member.settings.confirms))
         for role, kinds in self._subscriptions.items():
-            member.work.published(role for each in envelopes if each.kind in kinds)
+            member.work.published(role for envelope in envelopes if envelope.kind in kinds)

@@ -18,7 +18,7 @@ UNDONE: Final = "undone"
 """The orders service's action once everything is compensated: the order is rejected, or cancelled."""
 
 Reactions = Mapping[str, Mapping[str, str]]
-"""For each service, the action that each kind of message triggers."""
+"""Maps each service to the action that each kind of message triggers."""
 
 CHOREOGRAPHY: Final[Reactions] = {
     "inventory": {PLACED: "reserve", "declined": "release", "refunded": "release"},
@@ -40,11 +40,12 @@ def reactions(settings: Settings) -> Reactions:
 
 
 def topology(settings: Settings) -> Declare:
-    """A queue or a log for each role that consumes."""
+    """Returns the declaration of a queue or a log for each role that consumes."""
     subscriptions = {service: list(kinds) for service, kinds in reactions(settings).items()}
     if settings.coordination == "orchestration":
-        results = (kind for step in STEPS for kind in (step.done, step.refused, step.compensated))
-        subscriptions["coordinator"] = [PLACED, CANCELLING, *results]
+        subscriptions["coordinator"] = [PLACED, CANCELLING]
+        for step in STEPS:
+            subscriptions["coordinator"] += [step.done, step.refused, step.compensated]
     if settings.read_model:
         subscriptions["projector"] = [f"order.{state}" for state in PROGRESS]
     return Declare(subscriptions, settings.retention_s if settings.messages == "log" else None)

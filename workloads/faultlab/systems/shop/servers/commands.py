@@ -37,7 +37,7 @@ class TransactionResult(NamedTuple):
 
 
 Outcome = TransactionResult
-"""Its name in the exercise files of earlier releases."""
+"""The name of `TransactionResult` in the exercise files of earlier releases."""
 
 
 class Install(NamedTuple):
@@ -54,10 +54,10 @@ class Transaction(NamedTuple):
     prepare_as: str | None = None
     """Ends with PREPARE TRANSACTION under this name instead of COMMIT."""
     moment: str | None = None
-    """A moment to raise after the statements and before the commit."""
+    """A failpoint to mark after the statements and before the commit."""
 
     def __repr__(self) -> str:
-        verbs = "; ".join(" ".join(each.text.split()[:3]) for each in self.statements)
+        verbs = "; ".join(" ".join(statement.text.split()[:3]) for statement in self.statements)
         return f"{self.values.get('id', 'a query')}: {verbs}{'; PREPARE' if self.prepare_as else ''}"
 
 
@@ -82,14 +82,14 @@ class Envelope(msgspec.Struct, frozen=True, array_like=True):
     """An event or a command, as the broker carries it."""
 
     kind: str
-    """Also its routing key."""
+    """The kind of message, which is also its routing key."""
     order: Order
     cancelled: bool = False
     """Whether it belongs to the customer's cancellation of the order."""
 
     @property
     def id(self) -> str:
-        """The same for all copies of a message."""
+        """The message's id, which is the same for all its copies."""
         return f"{self.order.id}/{self.kind}"
 
     def __repr__(self) -> str:
@@ -122,11 +122,11 @@ class Fetch(NamedTuple):
     limit: int
     """The number of messages that the consumer works on at once."""
     unfinished: tuple[int, ...] = ()
-    """The numbers of those that it is working on."""
+    """The numbers of the messages that the consumer is working on."""
     offset: int | None = None
     """None for a queue."""
     follows: str | None = None
-    """For a log: the `origin` of the message that the reader found just before `offset`."""
+    """The `origin` of the message that the reader of a log found just before `offset`."""
 
     @property
     def room(self) -> int:
@@ -141,9 +141,12 @@ class Diverged(NamedTuple):
 class Delivery(NamedTuple):
     envelope: Envelope
     number: int
-    """Its offset in a log; for a queue, the tag that acknowledges it."""
+    """The message's offset in a log or, for a queue, the tag that acknowledges it."""
     origin: str = ""
-    """In a log: the connection over which it was published. No connection outlives the broker's process."""
+    """The connection over which a log's message was published.
+
+    No connection outlives the broker's process.
+    """
 
 
 class Acknowledge(NamedTuple):

@@ -58,17 +58,22 @@ class FakePostgres(Fake):
                     assert outcome.refusal is None, "its locks kept it valid"
                 self.writes += transaction is not None
                 return transaction is not None
-        return [
-            Prepared(name, sorted({table for table, _ in rows})) for name, (_, rows) in self.prepared.items()
-        ]
+        listing: list[Prepared] = []
+        for prepared_name, (_, rows) in self.prepared.items():
+            tables = {table for table, _ in rows}
+            listing.append(Prepared(prepared_name, sorted(tables)))
+        return listing
 
     def _next_number(self, _sequence: str) -> int:
-        """Now and then two numbers are swapped, as if the transaction with the lower one committed later."""
+        """Returns a sequence's next number.
+
+        Now and then two numbers are swapped, as if the transaction with the lower one committed later.
+        """
         self._drawn += 1
-        place = self._drawn % _SLOW_EVERY
-        if place == _SLOW_EVERY - 1:
+        remainder = self._drawn % _SLOW_EVERY
+        if remainder == _SLOW_EVERY - 1:
             return self._drawn + 1
-        return self._drawn - 1 if place == 0 else self._drawn
+        return self._drawn - 1 if remainder == 0 else self._drawn
 
     def _install(self, statements: Sequence[str]) -> None:
         for statement in statements:
@@ -133,7 +138,7 @@ class _Log:
 
     @property
     def envelopes(self) -> list[Envelope]:
-        return [each.envelope for each in self._entries]
+        return [delivery.envelope for delivery in self._entries]
 
     def _origin_at(self, offset: int) -> str | None:
         return self._entries[offset].origin if 0 <= offset < len(self._entries) else None
@@ -142,11 +147,11 @@ class _Log:
         self._on_disk = len(self._entries)
 
     def lose_tail(self) -> list[Envelope]:
-        """Returns the lost messages that no reader had got past."""
+        """Drops what is not on disk, and returns the lost messages that no reader had got past."""
         unread = self._entries[max(self._on_disk, self._handled) :]
         del self._entries[self._on_disk :]
         self._handled = min(self._handled, self._on_disk)
-        return [each.envelope for each in unread]
+        return [delivery.envelope for delivery in unread]
 
 
 class _Held(NamedTuple):
@@ -169,12 +174,12 @@ class FakeRabbitMQ(Fake):
         self._queues: dict[str, deque[Envelope]] = {}
         self._logs: dict[str, _Log] = {}
         self._arriving: list[tuple[Envelope, str]] = []
-        """Each with its origin."""
+        """The published messages that are not stored yet, each with its origin."""
         self._held: dict[int, _Held] = {}
-        """By tag."""
+        """The unacknowledged messages by tag."""
         self._tag = self._commands = self._restarts = 0
         self.lost: dict[str, list[Envelope]] = {}
-        """By log: the messages that it had stored, and lost before anybody had handled them."""
+        """The messages that each log had stored, and lost before anybody had handled them."""
 
     def execute(self, caller: str, command: Any) -> Any:
         self._store()
@@ -185,7 +190,7 @@ class FakeRabbitMQ(Fake):
             case Declare() if not self._subscribers:
                 self._declare(command)
             case Publish(envelopes, confirm):
-                self._arriving += ((each, f"{caller}/{self._restarts}") for each in envelopes)
+                self._arriving += ((envelope, f"{caller}/{self._restarts}") for envelope in envelopes)
                 if confirm:
                     self._store()
             case Fetch(source=source, offset=offset):
@@ -240,7 +245,7 @@ class FakeRabbitMQ(Fake):
             self._tag += 1
             own.append(Delivery(queue.popleft(), self._tag))
             self._held[self._tag] = _Held(caller, fetch.source, own[-1])
-        return [each for each in own if each.number not in fetch.unfinished][: fetch.room]
+        return [delivery for delivery in own if delivery.number not in fetch.unfinished][: fetch.room]
 
     def _store(self) -> None:
         for envelope, origin in self._arriving:

@@ -125,7 +125,7 @@ async def _transact(cursor: Cursor, transaction: Transaction) -> TransactionResu
 
 
 def _query_of(transaction: Transaction) -> tuple[str, list[Any]]:
-    """All statements as one text, and the values of its parameters in their order."""
+    """Returns all statements as one text, and the values of its parameters in their order."""
     texts: list[str] = []
     values: list[Any] = []
     for statement in transaction.statements:
@@ -137,12 +137,15 @@ def _query_of(transaction: Transaction) -> tuple[str, list[Any]]:
 
 
 def _may_commit_at_once(transaction: Transaction) -> bool:
-    """Whether a refusal would leave nothing to roll back: a refused statement itself changes no row."""
+    """Returns whether a refusal would leave nothing to roll back. A refused statement changes no row."""
     if transaction.prepare_as or transaction.moment:
         return False
-    return len(transaction.statements) == 1 or not any(each.otherwise for each in transaction.statements)
+    return len(transaction.statements) == 1 or not any(
+        statement.otherwise for statement in transaction.statements
+    )
 
 
 @cache
 def _for_psycopg(text: str) -> tuple[str, list[str]]:
+    """Replaces each `:name` by `%s`, and returns that text and the names in order."""
     return _PARAMETER.sub("%s", text), _PARAMETER.findall(text)

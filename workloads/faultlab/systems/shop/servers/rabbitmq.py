@@ -93,7 +93,10 @@ class _Session:
             case Publish(envelopes, confirm):
                 exchange = await (await self._channel(confirm)).get_exchange(_EXCHANGE, ensure=False)
                 await asyncio.gather(
-                    *(exchange.publish(_message(each, self._origin), each.kind) for each in envelopes)
+                    *(
+                        exchange.publish(_message(envelope, self._origin), envelope.kind)
+                        for envelope in envelopes
+                    )
                 )
             case Acknowledge(tag) if tag in self._received:
                 await self._received.pop(tag).ack()
@@ -111,7 +114,7 @@ class _Session:
         return await self._next(fetch)
 
     async def _resume(self, last_read: Fetch) -> bool:
-        """Subscribes one message early, and stays subscribed if that is still the one that the reader knows.
+        """Subscribes one message early, and returns whether that is still the one that the reader knows.
 
         The broker accepts an offset beyond the end of a log without an error.
         """
@@ -141,7 +144,10 @@ class _Session:
         return []
 
     async def _ask_for_more(self, offset: int, batch: int) -> None:
-        """Acknowledging to a stream removes nothing. It only lets the broker send further messages."""
+        """Acknowledges a stream's messages before `offset`, so that the broker sends more.
+
+        Nothing is removed.
+        """
         while len(passed := [number for number in self._received if number < offset]) >= batch:
             messages = [self._received.pop(number) for number in passed]
             await messages[-1].ack(multiple=True)
@@ -168,7 +174,9 @@ class _Session:
         await (await self._channel()).get_exchange(_EXCHANGE, ensure=True)
 
     async def _channel(self, confirms: bool | None = None) -> AbstractChannel:
-        """The channel for publishing with or without confirms; None is the one for everything else."""
+        """Returns the channel for publishing with or without confirms, or with None the one for everything
+        else.
+        """
         async with self._opening:
             if confirms not in self._channels:
                 self._channels[confirms] = await self._connection.channel(publisher_confirms=bool(confirms))
@@ -176,7 +184,7 @@ class _Session:
 
 
 def _prefetch(fetch: Fetch) -> int:
-    """The number of messages that the broker sends before it waits for an acknowledgement."""
+    """Returns the number of messages that the broker sends before it waits for an acknowledgement."""
     if fetch.offset is None:
         return fetch.limit  # Any further one could go to another worker instead of waiting here.
     return max(2 * fetch.limit, _LEAST_LOG_PREFETCH)

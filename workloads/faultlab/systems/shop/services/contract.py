@@ -7,16 +7,19 @@ from ..servers.commands import Sql
 
 
 class Service(NamedTuple):
-    """Statements get the order's `id`, `customer`, `item`, `units` and `price`, and the time as `at`."""
+    """A service's tables and statements.
+
+    Statements get the order's `id`, `customer`, `item`, `units` and `price`, and the time as `at`.
+    """
 
     name: str
     schema: Sequence[str]
     actions: Mapping[str, Sequence[Sql]]
     """The local transaction of each step."""
     entries: Sql
-    """For an audit: the rows about `:customer`."""
+    """The query with which an audit reads the rows about `:customer`."""
     total: Sql
-    """For an audit: one number."""
+    """The query with which an audit reads the service's one total."""
 
 
 class Step(NamedTuple):
@@ -35,7 +38,7 @@ STEPS: Final = (
     Step("payments", "charge", "charged", "declined", "refund", "refunded"),
     Step("shipping", "ship", "shipped", "undeliverable", "recall", "recalled"),
 )
-"""In order, between the order's creation and its confirmation."""
+"""The steps between an order's creation and its confirmation, in order."""
 REFUSALS: Final = frozenset(step.refused for step in STEPS)
 
 LEDGER: Final = (
@@ -48,17 +51,20 @@ ENTRIES: Final = Sql("SELECT id, effect, units, price, at FROM ledger WHERE cust
 
 
 def has_been(effect: str) -> str:
-    """An SQL condition on the order. A compensation needs it, as it may follow a step that never happened."""
+    """Returns an SQL condition that the order has had this effect.
+
+    A compensation needs it, because it may follow a step that never happened.
+    """
     return f"EXISTS (SELECT 1 FROM ledger WHERE id = :id AND effect = '{effect}')"
 
 
 def record(effect: str, condition: str = "TRUE") -> Sql:
-    """Adds an effect to the ledger."""
+    """Returns a statement that adds an effect to the ledger if the SQL `condition` is true."""
     return Sql(f"INSERT INTO ledger SELECT :id, :customer, '{effect}', :units, :price, :at WHERE {condition}")
 
 
 def result_of(action: str) -> str:
-    """What an action has done once it is committed: `charged`, or for the orders service the new state."""
+    """Returns the effect of a committed action, such as `charged`, or the orders service's new state."""
     for step in STEPS:
         if action in (step.action, step.compensation):
             return step.done if action == step.action else step.compensated
@@ -66,5 +72,5 @@ def result_of(action: str) -> str:
 
 
 def moment_before(action: str) -> str:
-    """The moment at which a worker has been asked for an action, and has not begun it: `beforeReserve`."""
+    """Returns the name of the failpoint just before a worker begins an action: `beforeReserve`."""
     return f"before{action.capitalize()}"

@@ -22,7 +22,7 @@ _MESSAGING: Final = (
 
 
 def once(name: str) -> Sql:
-    """Makes the transaction that it is part of happen at most once for this name."""
+    """Returns a statement that lets its transaction commit at most once for this name."""
     return Sql("INSERT INTO inbox (id) VALUES (:name) ON CONFLICT DO NOTHING", DUPLICATE, {"name": name})
 
 

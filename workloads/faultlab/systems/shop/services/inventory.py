@@ -7,7 +7,7 @@ from faultlab.contract.shop import PRICES, SOLD_OUT
 from ..servers.commands import Sql
 from .contract import ENTRIES, LEDGER, Service, has_been, record
 
-_OPENING_STOCK: Final = {item: 0 if item == SOLD_OUT else 100_000_000 for item in PRICES}
+_OPENING_STOCK: Final = {product: 0 if product == SOLD_OUT else 100_000_000 for product in PRICES}
 
 RESERVE: Final = (
     Sql(
@@ -25,7 +25,7 @@ INVENTORY: Final = Service(
     "inventory",
     schema=(
         "CREATE TABLE stock (item text PRIMARY KEY, units integer NOT NULL)",
-        *(f"INSERT INTO stock VALUES ('{item}', {units})" for item, units in _OPENING_STOCK.items()),
+        *(f"INSERT INTO stock VALUES ('{product}', {units})" for product, units in _OPENING_STOCK.items()),
         *LEDGER,
     ),
     actions={"reserve": RESERVE, "release": RELEASE},

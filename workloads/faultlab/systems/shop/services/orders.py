@@ -32,6 +32,9 @@ FIND: Final = Sql("SELECT id, customer, item, units FROM orders WHERE id = :id A
 
 
 def _service(schema: Sequence[str], place: Callable[[str], str], move: Callable[[str], str]) -> Service:
+    """Builds the orders service from functions that return the SQL to place an order in a state, or move it
+    there.
+    """
     actions: Mapping[str, Sequence[Sql]] = {
         **{f"place:{state}": (Sql(place(state), otherwise=EXISTS),) for state in ("pending", "confirmed")},
         **{state: (Sql(move(state), otherwise=TOO_LATE),) for state in _FOLLOWS},

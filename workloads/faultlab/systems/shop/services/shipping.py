@@ -6,9 +6,8 @@ from ..servers.commands import Sql
 from .contract import ENTRIES, LEDGER, Service, has_been, record
 
 SHIP: Final = (
-    Sql(
-        "SELECT 1 WHERE :item <> 'chair' OR :units <= 2", otherwise="undeliverable"
-    ),  # More fit in no parcel.
+    # More than two chairs fit in no parcel.
+    Sql("SELECT 1 WHERE :item <> 'chair' OR :units <= 2", otherwise="undeliverable"),
     record("shipped"),
 )
 RECALL: Final = (record("recalled", has_been("shipped")),)

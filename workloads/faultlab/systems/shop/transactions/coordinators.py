@@ -12,7 +12,7 @@ class Alive(Message):
 
 
 class NoCoordinator(Exception):
-    """None is alive, so nothing was begun."""
+    """No coordinator is alive, so nothing was begun."""
 
 
 async def announce(member: Member) -> None:

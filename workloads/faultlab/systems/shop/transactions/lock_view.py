@@ -13,7 +13,7 @@ from ..servers.commands import LOCKED
 
 _REFRESH_MS: Final = 100
 _OVERDUE_MS: Final = 400
-"""Every yes vote begins a doubt, but a healthy one ends within milliseconds."""
+"""A participant is in doubt after every yes vote, but normally only for milliseconds."""
 _MOST_SHOWN: Final = 4
 
 
@@ -25,7 +25,7 @@ class _Vote(NamedTuple):
 
 
 class LockView:
-    """Transactions are known by their names."""
+    """Tracks a participant's prepared and waiting transactions by name, and publishes them in its status."""
 
     def __init__(self, member: Member, service: str) -> None:
         self._member, self._service = member, service
@@ -64,7 +64,7 @@ class LockView:
         }
 
     def _row(self, order: Order) -> str:
-        """Each service's step updates at most one row that other orders need too."""
+        """Names the one row, if any, that this service's step updates and that other orders need too."""
         rows = {"inventory": f"stock: {order.item}", "payments": f"account: {short(order.customer)}"}
         return rows.get(self._service, "")
 
@@ -82,6 +82,6 @@ class LockView:
         ]
         if not in_doubt:
             self._gave_up = 0
-        locked = {each.row for each in in_doubt if each.row}
-        waiting = [each for each in self._preparing if each.row in locked]
+        locked = {prepared.row for prepared in in_doubt if prepared.row}
+        waiting = [preparing for preparing in self._preparing if preparing.row in locked]
         return ParticipantPicture(tuple(in_doubt[:_MOST_SHOWN]), tuple(waiting[:_MOST_SHOWN]), self._gave_up)

@@ -15,7 +15,10 @@ from .coordinators import Coordinators, announce
 
 
 class Caller:
-    """The coordinator. It has the other protocols' moments where they hurt, so that the same faults apply."""
+    """The coordinator.
+
+    It has the other protocols' failpoints where they hurt, so that the same faults apply.
+    """
 
     def __init__(self, member: Member) -> None:
         self._member = member
@@ -73,10 +76,12 @@ class Callee:
         database = self._database
         if database.service.name != "orders":
             await self._member.reach(moment_before(action))
-        wanted = msgspec.convert(order, Order)
-        refusal = (await database.run(database.transaction(wanted, database.service.actions[action]))).refusal
+        parsed_order = msgspec.convert(order, Order)
+        refusal = (
+            await database.run(database.transaction(parsed_order, database.service.actions[action]))
+        ).refusal
         if refusal is None or refusal in REFUSALS:
-            self._member.work.step(wanted, refusal or result_of(action))
+            self._member.work.step(parsed_order, refusal or result_of(action))
         return refusal
 
 

@@ -34,29 +34,32 @@ _NEXT: Final = {
     ("refund", "refunded"): "release",
     ("release", "released"): "close",
 }
-"""From the last command and what came of it to the next command. Anything else is late or a duplicate."""
+"""Maps the last command and its result to the next command. Any other result is late or a duplicate."""
 _LAST: Final = ("confirm", "close")
 _PROGRESS: Final = {"charge": "markReserved", "ship": "markCharged"}
-"""What the orders service is told along with a command, so that customers can follow their order."""
+"""The message to the orders service that goes with a command, so that customers can follow their order."""
 _MOMENTS: Final = {"refund": ("refundSent",), "ship": ("prepared", "decided")}
-"""Those of two-phase commit come between charge and shipment, so that the same faults apply to sagas."""
+"""The further failpoints of each command.
+
+Those of two-phase commit come between charge and shipment, so that the same faults apply to sagas.
+"""
 _FINISHED: Final = "finished"
 """A finished saga keeps its row, or a duplicate of its first event would begin it again."""
 
 
 class Orchestrator:
-    """Its table holds each saga's current command."""
+    """Drives all sagas. Its table contains each saga's current command."""
 
     def __init__(self, member: Member) -> None:
         self._member = member
         self._publisher = Publisher(member)
         Consumer(member, "coordinator", self._handle)
         self._running = 0
-        unfinished = {key: each for key, each in member.table.items() if each.kind != _FINISHED}
+        unfinished = {key: command for key, command in member.table.items() if command.kind != _FINISHED}
         if unfinished and member.rule != BrokenRule.FORGET_SAGAS:
-            commands = {each.order.id: each.kind for each in unfinished.values()}
-            listed = ", ".join(f"{short(order)} at {kind}" for order, kind in list(commands.items())[:5])
-            member.report("SagasResumed", f"resumes the sagas in its log: {listed}", ResumedSagas(commands))
+            commands = {command.order.id: command.kind for command in unfinished.values()}
+            summary = ", ".join(f"{short(order)} at {kind}" for order, kind in list(commands.items())[:5])
+            member.report("SagasResumed", f"resumes the sagas in its log: {summary}", ResumedSagas(commands))
             for key in unfinished:
                 member.tasks.spawn(self._run(key))
         member.tasks.spawn(member.watch_idle("sagas", lambda: not self._running))

@@ -1,4 +1,4 @@
-"""A service's part in a saga (Garcia-Molina and Salem, 1987): one local transaction for each message.
+"""A service's role in a saga (Garcia-Molina and Salem, 1987): one local transaction for each message.
 
 Nothing is locked between the steps, so others see an order half done. A step that cannot be done is answered
 by compensating the earlier ones. Messages come at least once, so the transaction that handles one also notes
@@ -97,13 +97,14 @@ class SagaStep(_Worker):
             self._report_duplicate(order, step.action)
 
     async def _compensate(self, order: Order, *, cancelled: bool) -> None:
-        """A compensation can overtake its step, which another worker may hold.
+        """Undoes this service's step.
 
-        It then has nothing to undo. It leaves a note under the step's key, so that the step will do nothing.
+        A compensation can overtake its step, which another worker may hold. It then has nothing to undo, and
+        leaves a note under the step's key, so that the step will do nothing.
         """
         member, step = self._member, self._step
         note = {"step": idempotency_key(order, step.action)}
-        effects = []
+        effects: list[Sql] = []
         if member.settings.deduplicate and member.rule != BrokenRule.FORGET_CANCEL:
             effects.append(Sql(_LEAVE_NOTE, values=note))
         effects += self._actions[step.compensation]
@@ -160,7 +161,7 @@ class SagaOrders(_Worker):
     ) -> str | None:
         """Tries an action once, as a customer waits, with `events` for the outbox in the same transaction.
 
-        The moments are before and after its commit.
+        `before_commit` and `after_commit` name failpoints. Returns the refusal, or None if it was committed.
         """
         statements = (*self._actions[action], *map(enqueue, events))
         outcome = await self._database.run(

@@ -51,13 +51,13 @@ class Prepare(Message):
 class Vote(Message):
     name: str
     refusal: str | None
-    """None is yes."""
+    """The reason for a no, or None for a yes."""
 
 
 class Decision(Message):
     name: str
     refusal: str | None
-    """None is commit."""
+    """The reason for an abort, or None for a commit."""
 
 
 class Finished(Message):
@@ -73,11 +73,14 @@ def may_commit(participants: list[str], votes: dict[str, bool]) -> bool:
 
     `votes` has those that arrived in time. A silent participant may not have prepared, so it counts as a no.
     """
-    return all(votes.get(each, False) for each in participants)
+    return all(votes.get(participant, False) for participant in participants)
 
 
 class Coordinator:
-    """Its table is the log of commits that not all participants have confirmed."""
+    """Collects votes and decides.
+
+    Its table is the log of commits that not all participants have confirmed.
+    """
 
     def __init__(self, member: Member) -> None:
         self._member = member
@@ -130,8 +133,8 @@ class Coordinator:
         """Puts the latest decision into the status, for the page."""
         voters = {service: self._member.group[service][0] for service in SERVICES}
         cast = {service: votes[voter] or "yes" for service, voter in voters.items() if voter in votes}
-        picture = CoordinatorPicture(order.id, cast, committed)
-        self._member.status_fields["picture"] = msgspec.to_builtins(picture)
+        snapshot = CoordinatorPicture(order.id, cast, committed)
+        self._member.status_fields["picture"] = msgspec.to_builtins(snapshot)
 
     def _count(self, vote: Vote) -> None:
         if (votes := self._votes.get(vote.name)) is not None:
@@ -155,7 +158,10 @@ class Coordinator:
 
 
 class Participant:
-    """Keeps nothing itself: its database knows what is prepared, also after a crash of either."""
+    """A service in two-phase commit.
+
+    It keeps no state: its database knows what is prepared, even after a crash.
+    """
 
     def __init__(self, member: Member, database: Database) -> None:
         self._member, self._database = member, database
@@ -212,14 +218,16 @@ class Participant:
                 reconnected = True
             else:
                 member.polled("prepared", idle=not prepared)
-                self._polls = {each.name: self._polls.get(each.name, 0) + 1 for each in prepared}
+                self._polls = {
+                    transaction.name: self._polls.get(transaction.name, 0) + 1 for transaction in prepared
+                }
                 self._view.keep_only(self._polls, asked_ms)
                 pending, self._pending = self._pending, {}
-                for each in prepared:
-                    if each.name in pending:
-                        member.tasks.spawn(self._finish(pending[each.name]))
+                for transaction in prepared:
+                    if transaction.name in pending:
+                        member.tasks.spawn(self._finish(pending[transaction.name]))
                     else:
-                        self._doubt(each, reconnected)
+                        self._doubt(transaction, reconnected)
                 reconnected = False
             await member.tasks.sleep(member.settings.poll_ms)
 
@@ -248,7 +256,7 @@ class CommittingOrders(Participant):
         super().__init__(member, database)
         self._coordinators = Coordinators(member)
         self._requests: dict[str, str | None] = {}
-        """For each request that a customer waits for, the one transaction that may commit it."""
+        """Maps each request that a customer waits for to the one transaction that may commit it."""
 
     async def place(self, order: Order) -> str:
         return await self._transact("place", order) or "confirmed"
@@ -269,7 +277,10 @@ class CommittingOrders(Participant):
         return refusal
 
     def _is_awaited(self, name: str) -> bool:
-        """A duplicated Begin makes two transactions. Only the first that this service hears of counts."""
+        """Returns whether a customer waits for this transaction.
+
+        A duplicated Begin makes two transactions. Only the first that this service hears of counts.
+        """
         request = _request_of(name)
         if request in self._requests and self._requests[request] is None:
             self._requests[request] = name
@@ -289,7 +300,7 @@ class CommittingOrders(Participant):
 
 
 def _first_refusal(participants: list[str], votes: dict[str, str | None]) -> str:
-    """The reason for an abort, which the customer's answer depends on."""
+    """Returns the reason for an abort, on which the customer's answer depends."""
     for participant in participants:
         if refusal := votes.get(participant, _ABORTED):
             return refusal
@@ -297,7 +308,7 @@ def _first_refusal(participants: list[str], votes: dict[str, str | None]) -> str
 
 
 def coordinator_of(name: str) -> str:
-    """The coordinator in a transaction's name."""
+    """Returns the coordinator in a transaction's name."""
     return name.partition(" ")[0]
 
 
@@ -306,5 +317,5 @@ def _request_of(name: str) -> str:
 
 
 def order_of(name: str) -> str:
-    """The order in a transaction's name."""
+    """Returns the order in a transaction's name."""
     return name.rpartition(" ")[2]

@@ -22,7 +22,7 @@ _LATE_NS = 20 * MS
 
 
 class Narrator:
-    """Tells only of the orders in `scripted`; others are background."""
+    """Adds steps for the orders in `scripted`. Other orders are background."""
 
     def __init__(
         self, story: Storyboard, loop: Loop, show: Collection[str], faulty: Collection[str], watch: ShopWatch
@@ -33,23 +33,23 @@ class Narrator:
         self._calls: dict[tuple[str, int], Any] = {}
         """The commands that are under way, by member and number."""
         self._publishers: dict[str, str] = {}
-        """Who published each message."""
+        """The member that published each message, by the message's id."""
         self._latest: dict[tuple[str, str], Envelope] = {}
-        """By member and order: the message that it got last, until a step has shown it."""
+        """The message that each member last got about each order, until a step has shown it."""
         self._tags: dict[int, Envelope] = {}
         self._first_vote_ns: dict[str, int] = {}
         self._refusals: dict[object, dict[str, str]] = {}
-        """By round of votes: each no, with its reason."""
+        """The reason of each no, by round of votes and voter."""
         self._coordinators: dict[str, str] = {}
-        """By order."""
+        """The coordinator of each order."""
 
     def on_send(self, member: str, ready: Ready) -> None:
-        """Notes a member's calls, and tells of its events."""
+        """Records a member's calls, and adds steps for its events."""
         for message in ready.messages:
             if isinstance(message, Call):
                 self._calls[member, message.number] = message.command
                 if isinstance(message.command, Publish):
-                    self._publishers |= {each.id: member for each in message.command.envelopes}
+                    self._publishers |= {envelope.id: member for envelope in message.command.envelopes}
         for event in ready.events:
             self._on_event(member, event)
 
@@ -90,15 +90,14 @@ class Narrator:
         if isinstance(message, Decision):
             verb = "commit" if message.refusal is None else "abort"
 
-        def sentence(arrows: Sequence[Message]) -> str:
-            return (
-                f"{message.sender} tells {words.services(each.target for each in arrows)} to {verb} {order}."
-            )
+        def describe(arrows: Sequence[Message]) -> str:
+            recipients = words.services(sent.target for sent in arrows)
+            return f"{message.sender} tells {recipients} to {verb} {order}."
 
-        self._story.add_to_round((verb, order), _labelled(arrow, verb), sentence)
+        self._story.add_to_round((verb, order), _labelled(arrow, verb), describe)
 
     def _on_vote(self, order: str, vote: Vote, arrow: Message) -> None:
-        """Votes that arrive together share a step, and one that is late gets its own."""
+        """Adds a vote to a step. Votes that arrive together share a step, and a late one gets its own."""
         first_ns = self._first_vote_ns.setdefault(order, self._loop.now)
         round_ = (Vote, order, self._loop.now - first_ns > _LATE_NS)
         refusals = self._refusals.setdefault(round_, {})
@@ -134,7 +133,7 @@ class Narrator:
             self._add(envelope.order.id, text, [Message(source=member, target=_BROKER, label="ack")])
 
     def _add_reaction(self, member: str, order: str, deed: str) -> None:
-        """One step shows a message's way through the broker, and what its recipient does."""
+        """Adds one step that shows a message's way through the broker, and what its recipient does."""
         envelope = self._latest.pop((member, order), None)
         if envelope is None:
             self._add(order, f"{member} {deed}.")

@@ -78,16 +78,20 @@ class _NarratedProjector(Projector):
 
 
 def _before_crash(step: Step, following: Step) -> Step:
-    """A crash at a moment comes in the same instant as the step before it, which is to show the member up."""
+    """Returns the step with a member shown as up if that member crashes in the following step.
+
+    A crash at a failpoint happens in the same instant as the step before it, whose snapshot would show the
+    member as down.
+    """
     members = list(step.members)
-    for place, member in enumerate(members):
+    for index, member in enumerate(members):
         if following.text == f"{member.name} crashes.":
-            members[place] = replace(member, state="up")
+            members[index] = replace(member, state="up")
     return replace(step, members=tuple(members))
 
 
 class ShopStage(HostedStage):
-    """The package's docstring has the words of `show`."""
+    """The stage of the shop. The package's docstring lists the topics of `show`."""
 
     simulated = SIMULATED._replace(system=SYSTEM)
     topics = ("phases", "publishing", "acknowledgements", "model")
@@ -101,9 +105,9 @@ class ShopStage(HostedStage):
             **databases,
         }
         super().__init__(replace(experiment, members=members), seed)
-        self._faulty = {
-            name for fault in experiment.faults.values() for name in (*fault.members, *fault.others)
-        }
+        self._faulty: set[str] = set()
+        for fault in experiment.faults.values():
+            self._faulty.update(fault.members, fault.others)
         self._watch = ShopWatch(self.world, experiment.show)
         self.narrator = Narrator(self.story, self.world.loop, experiment.show, self._faulty, self._watch)
         self._projectors: dict[str, Projector] = {}
@@ -135,7 +139,7 @@ class ShopStage(HostedStage):
         )
 
     def closing(self) -> str:
-        rows = {row.id: row.state for audit in self._audits() for row in audit.books.orders}
+        rows = {row.id: row.state for row in words.order_rows(self._audits())}
         scripted = {order: state for order, state in sorted(rows.items()) if order in self.narrator.scripted}
         return f"The run ends. The orders service has {words.states(scripted)}."
 
@@ -232,30 +236,31 @@ class ShopStage(HostedStage):
         facts |= shop_facts.book_facts(self._audits(), self._operations, self.fault_ns)
         facts |= shop_facts.report_facts(self._reports) | shop_facts.replay_facts(self._models)
         if self._projectors:
-            rows = [row for audit in self._audits() for row in audit.books.orders]
+            rows = words.order_rows(self._audits())
             models = [self._model(name) for name in self._projectors]
+            misread = 0
+            for row in rows:
+                misread += any(model.get(row.id) != row.state for model in models)
             facts["orders_accepted"] = len(rows)
-            facts["orders_misread"] = sum(
-                any(each.get(row.id) != row.state for each in models) for row in rows
-            )
+            facts["orders_misread"] = misread
         if self.fault_ns is not None:
             facts["fault_s"] = (self.fault_ns[1] - self.fault_ns[0]) / 1e9
         return facts
 
     def _picture(self) -> Picture:
-        """A service's database outlives its crash, and so does its caption."""
-        picture = super()._picture()
-        drawn = []
-        for each in picture.members:
-            role = self.world.roles.get(each.name, "")
-            if each.state == "down" and role in SERVICES:
-                drawn.append(replace(self.member(each.name), state="down"))
-            elif not role.endswith("-db") or each.name in self._faulty:
-                drawn.append(each)
-        return picture._replace(members=tuple(drawn))
+        """Takes a snapshot in which a crashed service keeps its caption, since its database outlives it."""
+        snapshot = super()._picture()
+        drawn: list[Member] = []
+        for member in snapshot.members:
+            role = self.world.roles.get(member.name, "")
+            if member.state == "down" and role in SERVICES:
+                drawn.append(replace(self.member(member.name), state="down"))
+            elif not role.endswith("-db") or member.name in self._faulty:
+                drawn.append(member)
+        return snapshot._replace(members=tuple(drawn))
 
     def _operation(self, call: Call) -> Operation:
-        """A request as the lab's load records it."""
+        """Converts a request to the operation that the lab's load would record."""
         command, customer, *arguments = call.words
         succeeded, is_read = call.outcome == "ok", command == "ORDERS"
         result = call.result if succeeded else None
@@ -282,8 +287,11 @@ class ShopStage(HostedStage):
         return f"log: commit {latest.order.id}"
 
     def _model(self, projector: str) -> dict[str, str]:
-        by_customer = self._projectors[projector].model
-        return {order: state for states in by_customer.values() for order, state in states.items()}
+        """Returns the state of each order in a projector's read model."""
+        model: dict[str, str] = {}
+        for states in self._projectors[projector].model.values():
+            model.update(states)
+        return model
 
     def _fake(self, name: str) -> Any:
         return self.world.final_states()[name].fake

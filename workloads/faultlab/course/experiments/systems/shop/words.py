@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from faultlab.checker.books import Audit
-from faultlab.contract.shop import LOCKED, SERVICES, Order
+from faultlab.contract.shop import LOCKED, SERVICES, Order, OrderRow
 from faultlab.course.run import Message
 from faultlab.systems.shop.servers import commands
 
@@ -31,12 +31,12 @@ _REFUSALS: Final = {
 
 
 def counted(number: int, noun: str) -> str:
-    """`1 lamp`, `2 lamps`."""
+    """Formats a count with its noun: `1 lamp`, `2 lamps`."""
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
 def services(names: Iterable[str]) -> str:
-    """Some participants by name, or `all four services`."""
+    """Lists participants by name, or as `all four services`."""
     names = sorted(names)
     return "all four services" if len(names) == len(SERVICES) else listed(names)
 
@@ -46,13 +46,13 @@ def _opening(names: Iterable[str]) -> str:
 
 
 def inquiries(order: str, arrows: Sequence[Message]) -> str:
-    """Participants ask their coordinator in vain."""
+    """Describes how participants asked their coordinator for a decision in vain."""
     asking = _opening(arrow.source for arrow in arrows)
     return f"{asking} asked {arrows[0].target} for the decision on {order}, and got no answer."
 
 
 def deed(order: Order, result: str) -> str:
-    """A local transaction, as the predicate of a sentence."""
+    """Describes a local transaction, as the predicate of a sentence."""
     return _DEEDS.get(result, "marks {id} as {result}").format(
         id=order.id,
         customer=order.customer,
@@ -64,7 +64,7 @@ def deed(order: Order, result: str) -> str:
 
 
 def request(client: str, words: Sequence[str]) -> str:
-    """What a customer asks for."""
+    """Describes a customer's command in a sentence."""
     match words:
         case ["ORDER", _, order, item, units]:
             goods = f"{units} {item}{'' if units == '1' else 's'}"
@@ -78,7 +78,7 @@ def request(client: str, words: Sequence[str]) -> str:
 
 
 def failure(client: str, error: str) -> str:
-    """What an error tells a customer."""
+    """Describes what an error means for a customer."""
     if LOCKED in error:
         return f"{client}'s request fails: a row that it needs is locked."
     if error.startswith("-UNKNOWN"):
@@ -87,13 +87,13 @@ def failure(client: str, error: str) -> str:
 
 
 def states(orders: Mapping[str, str]) -> str:
-    """`o1 confirmed, o2 pending`."""
+    """Formats the states of orders like `o1 confirmed, o2 pending`."""
     return ", ".join(f"{order} {state}" for order, state in orders.items()) or "no orders"
 
 
 def votes(order: str, arrows: Sequence[Message], refusals: Mapping[str, str]) -> str:
-    """The votes so far; `refusals` has the reason of each no."""
-    sentences = []
+    """Describes the votes so far. `refusals` has the reason of each no."""
+    sentences: list[str] = []
     if ayes := sorted(arrow.source for arrow in arrows if arrow.source not in refusals):
         sentences.append(f"{_opening(ayes)} {'votes' if len(ayes) == 1 else 'vote'} yes on {order}.")
     for voter, refusal in refusals.items():
@@ -103,15 +103,23 @@ def votes(order: str, arrows: Sequence[Message], refusals: Mapping[str, str]) ->
 
 
 def holdings(service: str, audits: Sequence[Audit]) -> str:
-    """What a service's database has committed, for all customers."""
+    """Returns a caption for what a service's database has committed, for all customers."""
     if service == "inventory":
         return f"{audits[0].books.units_taken if audits else 0} reserved"
     if service == "payments":
         return f"${sum(audit.books.spent for audit in audits)} charged"
     if service == "shipping":
-        return counted(
-            sum(audit.net(order, "shipped") for audit in audits for order in audit.prices), "parcel"
-        )
-    rows = [row for audit in audits for row in audit.books.orders]
-    latest = max(rows, key=lambda row: row.changed_us, default=None)
+        parcels = 0
+        for audit in audits:
+            parcels += sum(audit.net(order, "shipped") for order in audit.prices)
+        return counted(parcels, "parcel")
+    latest = max(order_rows(audits), key=lambda row: row.changed_us, default=None)
     return states({latest.id: latest.state} if latest else {})
+
+
+def order_rows(audits: Iterable[Audit]) -> list[OrderRow]:
+    """Returns the rows of the orders service, for all customers."""
+    rows: list[OrderRow] = []
+    for audit in audits:
+        rows += audit.books.orders
+    return rows
