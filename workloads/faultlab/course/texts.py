@@ -73,8 +73,8 @@ def duration(ms: float) -> str:
 
 def _with_words(value: Value, words: str) -> str:
     """Fills a placeholder such as `write/writes` or `?was/were`. See the module's table."""
-    one, many = words.removeprefix("?").split("/")
-    word = one if value == 1 else many
+    singular, plural = words.removeprefix("?").split("/")
+    word = singular if value == 1 else plural
     return word if isinstance(value, bool) or words.startswith("?") else f"{show(value, 'count')} {word}"
 
 

@@ -68,7 +68,7 @@ def definitions() -> dict[str, Definition]:
         path.stem: msgspec.convert(tomllib.loads(path.read_text(encoding="utf-8")), Definition)
         for path in _TEXTS.glob("*.toml")
     }
-    return dict(sorted(by_name.items(), key=lambda item: item[1].order))
+    return dict(sorted(by_name.items(), key=lambda name_and_definition: name_and_definition[1].order))
 
 
 @cache

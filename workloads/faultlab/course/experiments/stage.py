@@ -191,20 +191,20 @@ class Stage:
 
     def play(self) -> Run:
         """Runs the experiment to its end."""
-        experiment, world = self.experiment, self.world
+        experiment, simulation = self.experiment, self.world
         for link in experiment.network.links.values():
             slow = Fault(kind="delay", at_ms=0, members=link.members, others=link.others)
             for channel in self._aim(slow).channels():
                 channel.delay_ns = nanoseconds(link.delay_ms)
         self.start()
-        world.loop.at(nanoseconds(experiment.show_from_ms), lambda: self.story.add(self.opening()))
+        simulation.loop.at(nanoseconds(experiment.show_from_ms), lambda: self.story.add(self.opening()))
         for fault in experiment.faults.values():
             if fault.kind != "none":
-                world.loop.at(nanoseconds(fault.at_ms), self._arm, fault)
+                simulation.loop.at(nanoseconds(fault.at_ms), self._arm, fault)
         self.clients.start()
         self._run_until(nanoseconds(experiment.lasts_ms))
         self.story.add(self.closing())
-        self._run_until(world.loop.now)
+        self._run_until(simulation.loop.now)
         operations = pair_events(self.clients.history)
         run = Run(
             origin="simulated",
@@ -212,9 +212,9 @@ class Stage:
             facts=self.facts(operations),
             steps=self.story.steps(),
             series=self.series(operations),
-            hash=world.recorder.digest(),
+            hash=simulation.recorder.digest(),
         )
-        world.close()
+        simulation.close()
         return run
 
     def _run_until(self, end_ns: int) -> None:

@@ -196,8 +196,8 @@ def _lost_writes(operations: Sequence[Operation]) -> int:
     if not writes or last is None or last.start <= _completed(writes[-1]):
         return 0
     if writes[0].f == "append":
-        kept = _elements(last.result)
-        return sum(freeze(write.value) not in kept for write in writes)
+        surviving = _elements(last.result)
+        return sum(freeze(write.value) not in surviving for write in writes)
     survivor_end = _write_ends(operations).get(freeze(last.result), float("inf"))
     return sum(write.start > survivor_end for write in writes)
 

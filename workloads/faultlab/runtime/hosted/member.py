@@ -154,7 +154,7 @@ class HostedMember(MemberShell):
         fields = getattr(self._protocol, "shows", {})
         counts = {name: fields[name] for name in REPLICA_FIELDS if isinstance(fields.get(name), int)}
         facts = ReplicaState(**counts, picture=fields.get("picture"))
-        # A copy, since the protocol may change its picture in place.
+        # A copy, since the protocol may change its snapshot in place.
         state = facts.as_json()
         if state != self._replica_state:
             self._replica_state, detail = state, msgspec.json.encode(counts).decode()

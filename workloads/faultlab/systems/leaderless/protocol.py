@@ -247,13 +247,13 @@ class Replica(ProtocolRole[m.DurableState]):
                 ours = tree.entries(leaves)
                 offered = self.batch(self.name, (key for key in ours if ours[key] != entries.get(key)))
                 # Hashes do not show which side is newer, so the records travel both ways.
-                wanted = [key for key in entries if entries[key] != ours.get(key)]
-                self.send(peer, m.Repair, offered, wanted)
-            case m.Repair(peer, _, records, wanted):
+                wanted_keys = [key for key in entries if entries[key] != ours.get(key)]
+                self.send(peer, m.Repair, offered, wanted_keys)
+            case m.Repair(peer, _, records, wanted_keys):
                 for key, record in records.items():
                     if self.store(self.name, key, record):
                         self.repairs.update(keys=1, differingBytes=size(key) + size(record))
-                newer = [key for key in wanted if self.row(self.name, key).record != records.get(key)]
+                newer = [key for key in wanted_keys if self.row(self.name, key).record != records.get(key)]
                 if newer:
                     self.send(peer, m.Repair, self.batch(self.name, newer), [])
 

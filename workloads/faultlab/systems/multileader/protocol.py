@@ -34,7 +34,7 @@ MAX_OUTBOX = 100_000
 
 
 def causes_applied(causes: m.Clock, applied: m.Clock) -> bool:
-    """Whether a site has applied every write that another write depends on: the rule of causal delivery."""
+    """Returns whether a site has applied every cause of a write. This is the rule of causal delivery."""
     return all(timestamp <= applied.get(site, 0) for site, timestamp in causes.items())
 
 

@@ -183,8 +183,8 @@ class Convergence(_Replicas):
             raise Disaster(_CONVERGENCE, f"Every write has reached every replica, but {held}.", *_NAMES)
         if self._writes:
             latest = max(timestamp for timestamp, _ in self._writes)
-            kept = copies["A"].versions[-1]
-            if kept.timestamp != latest or (kept.timestamp, kept.value) not in self._writes:
+            survivor = copies["A"].versions[-1]
+            if survivor.timestamp != latest or (survivor.timestamp, survivor.value) not in self._writes:
                 description = f"All replicas keep {_record(copies['A'])}, but the last write was at {latest}."
                 raise Disaster(_LAST_WRITER, description, *_NAMES)
 
@@ -222,12 +222,11 @@ class CausalDelivery(Hosted):
 
     def play(self, move: Move) -> None:
         if move.kind == "post":
-            post, seen = len(self._causes) + 1, set(self._shown[move.member])
-            self._causes[post], self.clock_us = seen, move.number
+            post, causes = len(self._causes) + 1, set(self._shown[move.member])
+            self._causes[post], self.clock_us = causes, move.number
             self.request(self.new_client(), move.member, "SET", str(post), "text")
-            self.end_step(
-                f"Somebody at {move.member} {f'reads {_posts(seen)} and ' if seen else ''}writes post {post}."
-            )
+            reading = f"reads {_posts(causes)} and " if causes else ""
+            self.end_step(f"Somebody at {move.member} {reading}writes post {post}.")
         elif waiting := [
             message for message in self.waiting(move.member, move.other) if isinstance(message, Batch)
         ]:

@@ -97,23 +97,23 @@ class Narrator:
         self._arrivals.clear()
         if self._action.show == "nothing":
             return
-        world, names = self.store.world, self.store.names
+        simulation, names = self.store.world, self.store.names
         if self._began_ns is None:
-            self._began_ns = world.loop.now
+            self._began_ns = simulation.loop.now
         # A client's request comes first, and the reply to it last.
         in_order = sorted(
             (*between, *arrows), key=lambda arrow: (arrow.source in names, arrow.target not in names)
         )
         by_link = {(arrow.source, arrow.target): arrow for arrow in in_order}
-        at_ms = round((world.loop.now - self._began_ns) / MS, 1)
+        at_ms = round((simulation.loop.now - self._began_ns) / MS, 1)
         clients = [self._clients[name] for name in sorted(self._clients)]
         members = (*map(self._member, names), *clients)
-        hears = world.network.hears
+        hears = simulation.network.hears
         cut = tuple((source, target) for source, target in product(names, names) if not hears(target, source))
         if self._clocks == "none":
             state = self.store.state()
         else:
-            state = clock_state(world, self._clocks, self.writes)
+            state = clock_state(simulation, self._clocks, self.writes)
         messages = tuple(by_link.values())
         step = Step(at_ms=at_ms, text=text, members=members, messages=messages, cut=cut, state=state)
         self.steps.append(step)

@@ -131,7 +131,7 @@ class Links:
         self._isolated: set[str] = set()
 
     def is_cut(self, one: str, other: str) -> bool:
-        """Whether the link carries nothing."""
+        """Returns whether the link carries nothing."""
         return not self._network.hears(one, other)
 
     def cut(self, one: str, other: str) -> None:
@@ -157,7 +157,7 @@ class Links:
             self.mend(name, other)
 
     def is_isolated(self, name: str) -> bool:
-        """Whether `isolate` has cut its links, and none has been mended since."""
+        """Returns whether `isolate` has cut a member's links, and none has been mended since."""
         return name in self._isolated
 
     def mendable(self, name: str) -> list[str]:

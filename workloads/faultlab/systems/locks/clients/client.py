@@ -93,9 +93,9 @@ class Client:
         if self._turns.steps and self.number >= contenders:
             self._stopping.wait(left_s)
             return
-        hold = self._acquire(self._locker, contenders or None, min(self._wait_s, left_s))
-        if hold is not None:
-            self._work(self._locker, hold)
+        tenure = self._acquire(self._locker, contenders or None, min(self._wait_s, left_s))
+        if tenure is not None:
+            self._work(self._locker, tenure)
             self._stopping.wait(self._config.rest_ms / 1000)
         elif self._turns.steps:  # a step is probably ending, so do not retry at once
             self._stopping.wait(PAUSE_S)
@@ -129,7 +129,7 @@ class Client:
         attempt = self._recorder.begin(self.number, "acquire", crowd)
         began = time.monotonic()
         try:
-            hold = self._await(locker, wait_s)
+            tenure = self._await(locker, wait_s)
         except Busy as error:
             attempt.end("fail", error=str(error))
             self._report("acquire", began, "fail", str(error))
@@ -141,9 +141,9 @@ class Client:
             return None
         self._holds += 1
         # A delayed reply may arrive after the lease has expired.
-        attempt.end("ok", [self._name, hold.token], at=min(time.monotonic(), hold.valid_until))
+        attempt.end("ok", [self._name, tenure.token], at=min(time.monotonic(), tenure.valid_until))
         self._report("acquire", began)
-        return hold
+        return tenure
 
     def _report(self, name: CallName, began: float, outcome: CallOutcome = "ok", error: str = "") -> None:
         self.on_call(name, time.monotonic() - began, outcome, error)

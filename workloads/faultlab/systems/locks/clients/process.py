@@ -159,7 +159,9 @@ class Lockers:
             refused=recorder.refused,
             unsure=recorder.unsure,
             lost=recorder.lost,
-            holding=tuple(Holding(number, hold.secret[:8], hold.token) for number, hold in held if hold),
+            holding=tuple(
+                Holding(number, tenure.secret[:8], tenure.token) for number, tenure in held if tenure
+            ),
             acquire_p50_ms=recorder.percentile_ms(0.5),
             acquire_p99_ms=recorder.percentile_ms(0.99),
         )

@@ -61,7 +61,7 @@ class Reporter:
     def add_request(
         self, name: CallName, response_time: float, exception: Exception | None, context: Any, **_: Any
     ) -> None:
-        """A listener for Locust's `request` event; thread-safe."""
+        """Buffers one call. This is a thread-safe listener for Locust's `request` event."""
         error = "" if exception is None else str(exception)[:MAX_ERROR_LENGTH]
         with self._lock:
             self._pending.append((self._clock(), name, context["outcome"], max(0.0, response_time), error))

@@ -69,7 +69,7 @@ class Inquiry(Message):
 
 
 def may_commit(participants: list[str], votes: dict[str, bool]) -> bool:
-    """The coordinator's decision: commit only if every participant has voted yes.
+    """Returns the coordinator's decision: commit only if every participant has voted yes.
 
     `votes` has those that arrived in time. A silent participant may not have prepared, so it counts as a no.
     """
