@@ -1,11 +1,15 @@
-"""Finds hot spots and cures them: what is measured, what it means, and what to do about it. Pure.
+"""Detects the hot spots of a ShardedStore and decides how to mitigate them. Does no I/O.
 
-contract.py    the interface: samples in, decisions out
-meter.py       on each node: counts what it serves
-mitigator.py   at the directory's leader: evaluates all samples, and decides
-picture.py     all samples in one view, with what is ordered (orders.py) counted as done
-detect.py      which nodes are too hot, and what makes them so
-cures/         a file for each thing that can be done about it; choice.py takes the cheapest that is enough
-restraint.py   what must not be done, though it would help
-normal.py      what is no longer needed
+Start at mitigator.py, which describes the algorithm.
+
+contract.py          the interface: load samples in, decisions out
+meter.py             runs on each node, and measures the load that the node serves
+mitigator.py         runs on the directory's leader, and turns the samples of all nodes into decisions
+load_snapshot.py     the samples of all nodes in one view
+pending_actions.py   actions that the samples do not show yet
+detect.py            finds the hot nodes, and the cause of their load
+strategies/          one module for each kind of mitigation
+choice.py            chooses the proposal with the lowest cost for its relief
+rate_limiter.py      the budget of moves, cool-downs and back-offs
+reverter.py          finds mitigations that are no longer needed
 """

@@ -1,6 +1,7 @@
-"""Chooses the applicable cure with the lowest cost for the load that it removes."""
+"""Chooses among the proposed mitigations the one with the lowest cost for the load that it removes."""
 
 from collections.abc import Callable, Iterable
+from itertools import chain
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -13,9 +14,12 @@ from .cures import CURES, FOR, Proposal
 from .picture import Picture
 
 MOST_COST = 50.0
-"""The highest cost per mean load of relief, so a leader change must relieve a fiftieth of the mean."""
+"""The highest acceptable cost per mean load of relief.
+
+A leader change, which costs 1, must therefore relieve a node of a fiftieth of the mean load.
+"""
 LEAST_PART = 0.2
-"""A cure that leaves a rule or a new shard behind must remove this share of the excess load."""
+"""The share of the excess load that a mitigation must remove if it leaves a rule or a new shard behind."""
 
 _WORDS: dict[Cure, str] = {
     "move": "moving shards",
@@ -27,65 +31,94 @@ _WORDS: dict[Cure, str] = {
 }
 
 
-class Chosen(NamedTuple):
-    """The best proposal and what it is worth."""
+class _Candidate(NamedTuple):
+    """A proposal that is worth its cost."""
 
     proposal: Proposal
     relief: float
-    """The drop in the hottest affected node's load, in multiples of the mean, counted down to `cool_at`."""
+    """See `Choice.relief`."""
+
+    @property
+    def cost_per_relief(self) -> float:
+        return self.proposal.cost / self.relief
+
+
+class Chosen(NamedTuple):
+    """The best proposal for a hot spot."""
+
+    proposal: Proposal
+    relief: float
+    """How far the heat should fall: from the hot node's heat to that of the hottest node that the action
+    affects. A fall below `cool_at` does not count."""
     what: str
+    """A sentence for users: what is hot, what is done about it, and why the runner-up lost."""
 
 
 def choose(
     spot: HotSpot, picture: Picture, settings: Mitigation, may: Callable[[Proposal], bool]
 ) -> Chosen | None:
-    """None where nothing helps. `may`: whether a proposal is open at this moment."""
-    for cures in FOR[spot.kind]:
-        open_now = [
-            (proposal, relief)
-            for proposal, relief in _helpful(spot, picture, settings, cures)
-            if proposal.cure in settings.allow and may(proposal)
+    """Returns the allowed proposal with the lowest cost for its relief, or None if nothing helps enough.
+
+    A proposal is allowed if `settings.allow` lists its mitigation and `is_allowed` accepts it.
+    """
+    for tier in FOR[spot.kind]:
+        candidates = [
+            candidate
+            for candidate in _helpful(spot, picture, settings, tier)
+            if candidate.proposal.cure in settings.allow and may(candidate.proposal)
         ]
-        if open_now:
-            (best, relief), *others = sorted(open_now, key=lambda each: each[0].cost / each[1])
-            why = next((_compare(each, relief) for each in others if each[0].cure != best.cure), "")
-            return Chosen(best, relief, f"{describe(spot)}; {best.because}{why}")
+        if not candidates:
+            continue
+        best, *others = sorted(candidates, key=lambda candidate: candidate.cost_per_relief)
+        explanation = f"{describe(spot)}; {best.proposal.because}"
+        runner_up = next((other for other in others if other.proposal.cure != best.proposal.cure), None)
+        if runner_up is not None:
+            explanation += f"; {_compare(runner_up, best)}"
+        return Chosen(best.proposal, best.relief, explanation)
     return None
 
 
 def regret(spot: HotSpot, picture: Picture, settings: Mitigation) -> str:
-    """The sentence for a hot spot about which nothing can be done."""
-    freely = replace(settings, linearizable_keys=(), sub_shardable_keys=("",))
-    cures = [cure for cures in FOR[spot.kind] for cure in cures]
-    allowed = {proposal.cure for proposal, _ in _helpful(spot, picture, settings, cures)} & {*settings.allow}
-    barred = {proposal.cure for proposal, _ in _helpful(spot, picture, freely, cures)} - allowed
-    why = describe(spot) + ("" if spot.kind == "node" else f" because of {spot.where}")
-    if barred:
-        names = " or ".join(f"`{cure}`" for cure in sorted(barred))
-        return f"{why}; {names} would help, but the settings forbid it here"
-    return f"{why}, and nothing that could be done now would help enough"
+    """Returns a sentence that says why a hot spot is not mitigated, naming what the settings rule out."""
+    mitigations = list(chain.from_iterable(FOR[spot.kind]))
+
+    def find_helpful(assumed: Mitigation) -> set[Cure]:
+        return {candidate.proposal.cure for candidate in _helpful(spot, picture, assumed, mitigations)}
+
+    allowed = find_helpful(settings) & set(settings.allow)
+    # Every key begins with "", so these settings permit caching and sub-sharding for all keys.
+    unrestricted = replace(settings, linearizable_keys=(), sub_shardable_keys=("",))
+    forbidden = find_helpful(unrestricted) - allowed
+    problem = describe(spot)
+    if spot.kind != "node":
+        problem += f" because of {spot.where}"
+    if forbidden:
+        names = " or ".join(f"`{mitigation}`" for mitigation in sorted(forbidden))
+        return f"{problem}; {names} would help, but the settings forbid it here"
+    return f"{problem}, and nothing that could be done now would help enough"
 
 
-def _compare(other: tuple[Proposal, float], relief: float) -> str:
-    """Why it was not this one."""
-    return f"; {_WORDS[other[0].cure]} would {'help less' if other[1] < relief else 'cost more'}"
+def _compare(rejected: _Candidate, best: _Candidate) -> str:
+    """Returns a clause that says why `rejected` lost to `best`, such as "a split would cost more"."""
+    drawback = "help less" if rejected.relief < best.relief else "cost more"
+    return f"{_WORDS[rejected.proposal.cure]} would {drawback}"
 
 
 def describe(spot: HotSpot) -> str:
-    """How hot the node is."""
+    """Returns a clause such as "demo-1 gets 2.4 times the mean"."""
     return f"{spot.node} gets {words.heat(spot.heat)}"
 
 
 def _helpful(
-    spot: HotSpot, picture: Picture, settings: Mitigation, cures: Iterable[Cure]
-) -> list[tuple[Proposal, float]]:
-    """Returns the proposals of these cures that are worth their cost, each with its relief."""
+    spot: HotSpot, picture: Picture, settings: Mitigation, mitigations: Iterable[Cure]
+) -> list[_Candidate]:
+    """Collects the proposals for the given kinds of mitigation, and returns those worth their cost."""
     heat = picture.heat(spot.node)
-    found = []
-    for cure in cures:
-        for proposal in CURES[cure](spot, picture, settings):
+    candidates: list[_Candidate] = []
+    for mitigation in mitigations:
+        min_relief = 0.0 if mitigation == "move" else LEAST_PART * (heat - settings.cool_at)
+        for proposal in CURES[mitigation](spot, picture, settings):
             relief = heat - max(picture.hottest_after(spot.node, proposal.shift), settings.cool_at)
-            least = 0.0 if cure == "move" else LEAST_PART * (heat - settings.cool_at)
-            if relief >= max(least, proposal.cost / MOST_COST):
-                found.append((proposal, relief))
-    return found
+            if relief >= max(min_relief, proposal.cost / MOST_COST):
+                candidates.append(_Candidate(proposal, relief))
+    return candidates

@@ -1,8 +1,10 @@
-"""The mitigator's inputs and outputs.
+"""The mitigator's inputs (load samples) and outputs (decisions and their actions).
 
-Each node measures the shards that it leads (meter.py) and sends a `NodeSample` to the directory's leader
-twice a second. That one asks the mitigator, which evaluates the samples of all nodes and the map, and answers
-with decisions; the directory carries them out (`act`), or only reports them (`observe`).
+Each node measures the shards that it leads (meter.py), and sends a `NodeSample` to the directory's leader
+twice a second. The leader passes the samples of all nodes and the shard map to the mitigator, which returns
+decisions. The directory applies them in the mode "act", and only reports them in the mode "observe".
+
+All loads are rates per second.
 """
 
 from typing import NamedTuple, TypeAlias
@@ -15,16 +17,15 @@ from ..placement.shard_map import KeyRule, ShardId
 
 
 class KeySample(msgspec.Struct, frozen=True, array_like=True):
-    """One of the keys that took most."""
+    """The load on one of a shard's busiest keys, in operations per second."""
 
     key: bytes
     reads: float
-    """A second, as are all that follow."""
     writes: float
 
 
 class ShardSample(msgspec.Struct, frozen=True, array_like=True):
-    """The load that one node served for one shard over the last seconds."""
+    """The load that one node served for one shard over the last seconds, in rates per second."""
 
     shard: ShardId
     reads: float
@@ -34,22 +35,27 @@ class ShardSample(msgspec.Struct, frozen=True, array_like=True):
     cpu: float
     """The share of a core that its operations took, by estimate."""
     keys: int
-    """The number that it holds."""
+    """The number of keys in the shard."""
     hot: tuple[KeySample, ...] = ()
-    """The heaviest first."""
+    """The shard's busiest keys, busiest first."""
     balance: bytes | None = None
-    """The place at which half of the load lies before and half behind; None where it is not known, or where
-    one place alone has more than half."""
+    """The token that divides the shard's load in half.
+
+    None if there are too few samples, or if a single token has more than half of the load.
+    """
     ahead: float = 0.0
-    """The share of writes that went beyond the end of one series of keys (frontier.py)."""
+    """The share of writes whose key was higher than all earlier keys of its series (frontier.py)."""
     frontier: bytes | None = None
-    """The highest of these keys; None without any."""
+    """The highest key of the writes counted in `ahead`; None if there were none."""
     led: bool = True
-    """False: this node only answers reads of it, or led it a moment ago."""
+    """Whether the node leads the shard.
+
+    If not, it only serves reads of the shard, or led it until recently.
+    """
 
 
 class NodeSample(msgspec.Struct, frozen=True, array_like=True):
-    """One node over the last seconds."""
+    """The load of one node over the last seconds, in operations per second."""
 
     node: str
     served: float
@@ -60,21 +66,24 @@ class NodeSample(msgspec.Struct, frozen=True, array_like=True):
 
 
 class LeadElsewhere(NamedTuple):
-    """Another of the shard's nodes takes over: costs a moment."""
+    """Makes another replica the leader of a shard. This is cheap, because no data is copied."""
 
     shard: ShardId
     to: str
 
 
 class MoveShard(NamedTuple):
-    """The shard goes to these nodes, the first of which is to lead: copies all that it holds."""
+    """Moves a shard to `nodes`, the first of which becomes its leader.
+
+    This copies all of the shard's data.
+    """
 
     shard: ShardId
     nodes: tuple[str, ...]
 
 
 class SplitShard(NamedTuple):
-    """Moves the places from `at` onwards into a new shard on these nodes."""
+    """Moves the tokens from `at` onwards into a new shard on `nodes`."""
 
     shard: ShardId
     at: bytes
@@ -89,20 +98,20 @@ class MergeShard(NamedTuple):
 
 
 class SetReaders(NamedTuple):
-    """The number of the shard's followers that serve reads."""
+    """Sets the number of a shard's followers that serve reads."""
 
     shard: ShardId
     readers: int
 
 
 class SetRule(NamedTuple):
-    """A rule for keys, in place of the one for the same keys if there is any."""
+    """Adds a key rule to the shard map, replacing any existing rule for the same keys."""
 
     rule: KeyRule
 
 
 class DropRule(NamedTuple):
-    """The rule ends. One that has left something behind (`SubSharded`) is not dropped but changed."""
+    """Removes a key rule. A `SubSharded` rule leaves data behind, so it is changed by `SetRule` instead."""
 
     rule: KeyRule
 
@@ -115,25 +124,25 @@ class HotSpot(NamedTuple):
 
     kind: HotSpotKind
     where: str
-    """For people: `demo-1`, `shard 3`, `key user:7`."""
+    """The cause's name for users: `demo-1`, `shard 3` or `key user:7`."""
     heat: float
-    """The load of the busiest node relative to the mean; where nodes have capacities, in relation to
-    these."""
+    """The hot node's load relative to the mean. If nodes have capacities, loads are weighted by them."""
     node: str
-    """The one that is too hot."""
+    """The name of the hot node."""
     shard: ShardId | None = None
-    """For `range`, `key` and `frontier`: where the load lies."""
+    """The shard that carries the load; None for the kind `node`."""
     key: bytes | None = None
     """The hot key; for `frontier`, the highest key."""
 
 
 class Decision(NamedTuple):
-    """One thing to do, or to leave, and why."""
+    """An action that the mitigator has chosen, or its finding that no action would help."""
 
     spot: HotSpot | None
-    """None where it is over."""
+    """The hot spot to relieve; None if the action reverts a mitigation that is no longer needed."""
     cure: Cure | None
-    """None where nothing is allowed that would help."""
+    """The kind of mitigation; None for a revert, and if nothing that is allowed would help."""
     action: Action | None
+    """The change to the shard map; None if nothing that is allowed would help."""
     what: str
-    """One sentence for people: what is hot, what is done, and why this and nothing else."""
+    """One sentence for users: what is hot, what is done about it, and why."""

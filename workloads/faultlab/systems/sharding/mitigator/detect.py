@@ -1,35 +1,50 @@
 """Finds hot spots and their cause: one key, sequential new keys, one shard, or the overall load.
 
-A node is too hot on the whole; the kind says what most of its load has in common, and so which cures come
-into question (cures/).
+Whether a node is hot depends on its total load. The hot spot's kind names the cause, and so decides which
+strategies apply (strategies/).
 """
 
+from typing import NamedTuple
+
+from ..placement.shard_map import ShardId
 from . import words
 from .contract import HotSpot
 from .picture import Picture
 
 MOST = 0.4
-"""The share of a node's load that makes one thing its cause."""
+"""The share of a node's load that a key, a series of keys or a shard must carry to count as the cause."""
+
+
+class _KeyLoad(NamedTuple):
+    """The reads and writes per second of one key."""
+
+    load: float
+    key: bytes
+    shard: ShardId
 
 
 def hot_spots(picture: Picture, hot_at: float) -> list[HotSpot]:
-    """One for each node that is too hot, the hottest first."""
+    """Returns a hot spot for each node whose measured heat is at least `hot_at`, hottest first."""
     hot = [node for node, load in picture.seen.items() if picture.is_hot(node, load, hot_at)]
     return [explain(picture, node) for node in sorted(hot, key=picture.seen_heat, reverse=True)]
 
 
 def explain(picture: Picture, node: str) -> HotSpot:
-    """Finds the cause of this node's high load."""
+    """Returns the node's hot spot with the most specific cause that explains enough of its load."""
     heat, shards = picture.seen_heat(node), picture.led_by(node)
-    most = MOST * picture.seen[node]
-    keys = [(key.reads + key.writes, key.key, shard) for shard in shards for key in picture.hot_keys(shard)]
-    load, key, shard = max(keys, key=lambda each: each[0], default=(0.0, b"", None))
-    if shard is not None and load >= most:
-        return HotSpot("key", f"key {words.key(key)}", heat, node, shard.shard, key)
+    min_load = MOST * picture.seen[node]
+    key_loads: list[_KeyLoad] = []
+    for shard in shards:
+        key_loads += [
+            _KeyLoad(key.reads + key.writes, key.key, shard.shard) for key in picture.hot_keys(shard)
+        ]
+    busiest = max(key_loads, key=lambda key_load: key_load.load, default=None)
+    if busiest is not None and busiest.load >= min_load:
+        return HotSpot("key", f"key {words.key(busiest.key)}", heat, node, busiest.shard, busiest.key)
     if picture.map.space.kind == "keys":
         for shard in shards:
-            if shard.frontier and shard.writes * shard.ahead >= most:
+            if shard.frontier and shard.writes * shard.ahead >= min_load:
                 return HotSpot("frontier", words.shard(shard.shard), heat, node, shard.shard, shard.frontier)
-    if shards and picture.with_leader(shards[0]) >= most:
+    if shards and picture.with_leader(shards[0]) >= min_load:
         return HotSpot("range", words.shard(shards[0].shard), heat, node, shards[0].shard)
     return HotSpot("node", node, heat, node)

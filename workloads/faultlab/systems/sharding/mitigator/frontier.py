@@ -1,17 +1,20 @@
 """Detects whether keys are written in ascending order.
 
-Order is detected among all keys of a shard, and among those that differ only in the number at their end:
-`order:00017` is new at the end of the orders, though `user:3` lies behind it.
+Order is detected among all keys of a shard, and within each *series*: the keys that differ only in their
+trailing number. So `order:00017` counts as the new end of the orders, although `user:3` sorts after it.
 """
 
 DIGITS = b"0123456789"
 MAX_SERIES = 32
-"""Beginnings that are remembered of one shard; the one that was not written for longest is forgotten."""
+"""The number of series tracked per shard. The least recently written series is forgotten first."""
 
 
 class Frontier:
-    """The highest keys of one shard. What arrives in one slice of time is compared with what was there before
-    the slice, so that it does not matter in which order the requests of many clients arrive."""
+    """Tracks the highest keys written to one shard.
+
+    A write is compared with the highest keys from before the current time slice, so the order in which the
+    requests of many clients arrive within a slice does not matter.
+    """
 
     def __init__(self) -> None:
         self._highest: bytes | None = None
@@ -20,8 +23,11 @@ class Frontier:
         self._rising_of: dict[bytes, bytes] = {}
 
     def goes_beyond(self, place: bytes) -> bytes | None:
-        """Records a write. Returns the series all of which lies before it; b"" where that is all of the
-        shard; None where it lies among others."""
+        """Records a write, and returns the prefix of the series that it extends.
+
+        Returns b"" if the write extends no known series but lies beyond the whole shard's highest key, and
+        None if it lies among existing keys.
+        """
         if place > self._rising:
             self._rising = place
         series = place.rstrip(DIGITS)
@@ -29,18 +35,19 @@ class Frontier:
             series in self._rising_of or len(self._rising_of) < MAX_SERIES
         ):
             self._rising_of[series] = place
-        before = self._highest_of.get(series)
-        if before is not None and place > before:
+        series_highest = self._highest_of.get(series)
+        if series_highest is not None and place > series_highest:
             return series
         return b"" if self._highest is not None and place > self._highest else None
 
     def turn(self) -> None:
-        """A slice of time is over."""
+        """Ends the time slice, so that later writes are compared with this slice's keys too."""
         if not self._rising_of:
             return
         self._highest = max(self._highest or b"", self._rising)
-        for series, place in self._rising_of.items():
-            self._highest_of[series] = max(place, self._highest_of.pop(series, b""))
+        for series, token in self._rising_of.items():
+            # Popping and inserting again keeps the dict ordered by the latest write.
+            self._highest_of[series] = max(token, self._highest_of.pop(series, b""))
         for series in list(self._highest_of)[:-MAX_SERIES]:
             del self._highest_of[series]
         self._rising_of = {}

@@ -1,8 +1,22 @@
-"""Finds hot spots and says what to do about them. It does nothing itself: `observe` decides as `act` does.
+"""Detects hot nodes and decides how to relieve them.
 
-Call `evaluate` once or twice a second with the latest sample of every node that is alive. A node becomes a
-hot spot with `hot_at` times the mean, if that lasts, and is treated until it is below `cool_at`; each call
-yields at most one action. What was decided is counted as done until the samples show it.
+A node's *heat* is its load divided by the mean load of all nodes. Once or twice a second the directory's
+leader calls `Mitigator.evaluate`, which takes these steps:
+
+1. Measure. Combine the latest sample of every live node into a `LoadSnapshot`. Samples lag by some seconds,
+   so add the expected effect of recent actions. Otherwise the same load would be mitigated twice.
+2. Detect. A node becomes a hot spot once its heat has been at least `hot_at` for `MIN_HOT_DURATION_S`, and
+   remains a hot spot until its heat falls below `cool_at`. The cause is one key, sequential new keys, one
+   shard, or the node's overall load (detect.py).
+3. Check earlier actions. Once the samples show their effect, compare the actual relief with the expected
+   relief. A mitigation that did not help a node is not tried there again for a while.
+4. Mitigate, hottest node first. The strategies that fit the cause propose actions, such as moving a shard or
+   caching a key. Of the proposals that the settings and the `RateLimiter` allow, the one with the lowest cost
+   for its relief wins (choice.py). If there is none for some time, explain why.
+5. Revert. While no node is hot, undo a mitigation that is no longer needed (reverter.py).
+
+Each call decides at most one action. The mitigator only returns decisions: the caller applies them if the
+setting `mode` is "act", and merely reports them if it is "observe".
 """
 
 from collections.abc import Iterable
@@ -23,163 +37,217 @@ from .restraint import Restraint
 LASTS_S = 1.0
 """How long a node must be hot before it counts as a hot spot."""
 CLEAR_S = 1.5
-"""The delay before acting, so that the samples show the cause."""
+"""How long a node must be hot before the first action, so that the samples show the cause."""
 MIN_MEASURABLE_RELIEF = 0.2
-"""Relative to the mean load: a predicted relief of this size must show in the samples."""
+"""The smallest expected relief, in multiples of the mean load, that is checked against the samples."""
 HOPELESS_S = 3.0
-"""How long no action must be available before that is reported; repeated every REPEAT_NOTICE_S."""
+"""How long no action must be available for a hot node before the mitigator reports that."""
 REPEAT_NOTICE_S = 60.0
+"""The minimum interval between two such reports about the same node."""
 
 
 @dataclass
-class _Case:
-    """One hot node, and what was tried."""
+class _HotNode:
+    """A node that is currently a hot spot, and the actions on it whose effect has not been checked yet."""
 
-    found: HotSpot
-    """The hot spot as first reported. What makes most of the heat may change while it is being cured."""
+    first_spot: HotSpot
+    """The hot spot as first detected. Its cause is the one that users see, even if the cause changes."""
     spot: HotSpot
-    since_s: float
-    heat: float
-    """When the first of the cures was chosen that are not judged yet."""
-    promised: float = 0.0
-    """By so much these were to make it cooler."""
-    cures: set[Cure] = field(default_factory=set)
+    """The node's current heat and cause."""
+    hot_since_s: float
+    heat_before: float
+    """The node's heat before the first of `actions` was chosen."""
+    expected_relief: float = 0.0
+    """How far `actions` should lower the node's heat."""
+    mitigations: set[Cure] = field(default_factory=set)
+    """The kinds of mitigation that `actions` belong to."""
     actions: list[Action] = field(default_factory=list)
-    waits: bool = False
-    """The remaining heat is unknown until these take effect."""
-    stuck_s: float | None = None
-    """Since when there is nothing to do."""
-    reported_s: float | None = None
-    """When that was last reported."""
+    must_await_effect: bool = False
+    """Whether the remaining heat is unknown until the latest action takes effect."""
+    no_action_since_s: float | None = None
+    """Since when no action has been available; None if the latest attempt found one."""
+    no_action_reported_s: float | None = None
+    """When the mitigator last reported that no action is available."""
 
 
 class Mitigator:
-    """One store's mitigator. The caller may set `settings` and `readers` at any time."""
+    """Decides how to mitigate the hot spots of one store.
+
+    The caller may change `settings` and `readers` at any time. A typical loop:
+
+        mitigator = Mitigator(Mitigation(mode="act"))
+        while True:
+            for decision in mitigator.evaluate(time.monotonic(), shard_map, latest_samples()):
+                print(decision.explanation)
+                if decision.action is not None:
+                    shard_map = apply_action(shard_map, decision.action, decision.explanation)
+            time.sleep(0.5)
+
+    `latest_samples` stands for your source of one `NodeSample` per node (see `Meter`). `apply_action` is in
+    directory/actions.py, and directory/rebalancer.py has the real loop.
+    """
 
     def __init__(self, settings: Mitigation, *, readers: int = 0) -> None:
         self.settings = settings
         self.readers = readers
-        """How many followers of each shard answer reads in any case."""
-        self._orders = Orders()
-        self._restraint = Restraint()
-        self._normal = Normal()
+        """The number of followers of each shard that serve reads even without a mitigation."""
+        self._pending = Orders()
+        self._rate_limiter = Restraint()
+        self._reverter = Normal()
         self._hot_since_s: dict[str, float] = {}
-        self._cases: dict[str, _Case] = {}
+        self._hot_nodes: dict[str, _HotNode] = {}
 
     @property
     def hot_spots(self) -> tuple[HotSpot, ...]:
-        """Returns the current hot spots, hottest first. One keeps its kind and its name until it is over."""
-        cases = sorted(self._cases.values(), key=lambda case: -case.spot.heat)
-        return tuple(case.found._replace(heat=case.spot.heat) for case in cases)
+        """The current hot spots, hottest first. Each has its current heat and the cause first detected."""
+        return tuple(hot.first_spot._replace(heat=hot.spot.heat) for hot in self._hottest_first())
 
     def evaluate(self, now_s: float, shard_map: ShardMap, samples: Iterable[NodeSample]) -> list[Decision]:
-        """Evaluates the samples and returns the decisions to take now. Mostly nothing."""
+        """Returns the decisions to take now, given the latest sample of every live node.
+
+        The list is usually empty. At most one decision has an action, and that decision comes last.
+        """
         if self.settings.mode == "off":
-            self._cases.clear()
+            self._hot_nodes.clear()
             return []
-        picture = Picture(shard_map, samples)
-        lapses_s = LAPSES_S if self.settings.mode == "act" else OBSERVED_S
-        for shard, new in self._orders.follow(now_s, picture, lapses_s):
-            self._normal.learn(shard, new)
-        self._find(now_s, picture)
-        self._judge(now_s)
-        decisions = []
-        for case in sorted(self._cases.values(), key=lambda case: -case.spot.heat):
-            decision = self._treat(now_s, picture, case)
-            if decision is not None:
-                decisions.append(decision)
-                if decision.action is not None:
-                    break
-        return decisions or self._undo(now_s, picture)
+        snapshot = self._measure(now_s, shard_map, samples)  # Step 1
+        self._detect(now_s, snapshot)  # Step 2
+        self._check_effects(now_s)  # Step 3
+        decisions = self._mitigate(now_s, snapshot)  # Step 4
+        return decisions or self._revert(now_s, snapshot)  # Step 5
 
-    def _find(self, now_s: float, picture: Picture) -> None:
-        """Updates which nodes are hot."""
-        hot = {spot.node: spot for spot in hot_spots(picture, self.settings.hot_at)}
-        self._hot_since_s = {node: self._hot_since_s.get(node, now_s) for node in hot}
-        for node, spot in hot.items():
-            if node not in self._cases and now_s - self._hot_since_s[node] >= LASTS_S:
-                self._cases[node] = _Case(spot, spot, self._hot_since_s[node], spot.heat)
-        for node, case in list(self._cases.items()):
-            if node in picture.seen and picture.is_hot(node, picture.seen[node], self.settings.cool_at):
-                case.spot = explain(picture, node)
+    def _measure(self, now_s: float, shard_map: ShardMap, samples: Iterable[NodeSample]) -> Picture:
+        """Returns a snapshot of the load that includes the expected effect of the pending actions."""
+        snapshot = Picture(shard_map, samples)
+        timeout_s = LAPSES_S if self.settings.mode == "act" else OBSERVED_S
+        completed_splits = self._pending.follow(now_s, snapshot, timeout_s)
+        for shard, new_shard in completed_splits:
+            self._reverter.learn(shard, new_shard)
+        return snapshot
+
+    def _detect(self, now_s: float, snapshot: Picture) -> None:
+        """Starts to track the nodes that have been hot for long enough, and drops those that have cooled."""
+        spots = {spot.node: spot for spot in hot_spots(snapshot, self.settings.hot_at)}
+        self._hot_since_s = {node: self._hot_since_s.get(node, now_s) for node in spots}
+        for node, spot in spots.items():
+            since_s = self._hot_since_s[node]
+            if node not in self._hot_nodes and now_s - since_s >= LASTS_S:
+                self._hot_nodes[node] = _HotNode(
+                    first_spot=spot, spot=spot, hot_since_s=since_s, heat_before=spot.heat
+                )
+        # `cool_at` is below `hot_at`, so that a node near the threshold does not flap.
+        for node, hot in list(self._hot_nodes.items()):
+            if node in snapshot.seen and snapshot.is_hot(node, snapshot.seen[node], self.settings.cool_at):
+                hot.spot = explain(snapshot, node)
             else:
-                del self._cases[node]
+                del self._hot_nodes[node]
 
-    def _judge(self, now_s: float) -> None:
-        """Checks whether a cure helped, once all its orders show in the samples."""
-        for node, case in self._cases.items():
-            if self._orders.has(case.actions):
+    def _check_effects(self, now_s: float) -> None:
+        """Records whether each hot node's actions helped, once the samples show all of them."""
+        for node, hot in self._hot_nodes.items():
+            if self._pending.has(hot.actions):
                 continue
-            if case.promised >= MIN_MEASURABLE_RELIEF and not any(
-                each in self._orders.lapsed for each in case.actions
-            ):
-                helped = case.heat - case.spot.heat > case.promised / 3
-                self._restraint.learn(node, case.cures, helped, now_s)
-            case.heat, case.promised, case.cures, case.actions = case.spot.heat, 0.0, set(), []
+            # An action that was never carried out says nothing about whether its mitigation helps.
+            timed_out = any(action in self._pending.lapsed for action in hot.actions)
+            if hot.expected_relief >= MIN_MEASURABLE_RELIEF and not timed_out:
+                actual_relief = hot.heat_before - hot.spot.heat
+                helped = actual_relief > hot.expected_relief / 3
+                self._rate_limiter.learn(node, hot.mitigations, helped, now_s)
+            hot.heat_before = hot.spot.heat
+            hot.expected_relief = 0.0
+            hot.mitigations = set()
+            hot.actions = []
 
-    def _treat(self, now_s: float, picture: Picture, case: _Case) -> Decision | None:
-        spot, node, settings = case.spot, case.spot.node, self.settings
-        if now_s - case.since_s < CLEAR_S or (case.waits and case.actions):
-            return None
-        if not picture.is_hot(node, picture.expected[node], settings.cool_at):
-            return None
-
-        def may(proposal: Proposal) -> bool:
-            return not self._restraint.is_barred(node, proposal.cure, now_s) and self._restraint.may(
-                proposal.action, now_s, settings.moves_per_minute
-            )
-
-        chosen = choose(spot, picture, settings, may)
-        if chosen is None:
-            return self._regret(now_s, picture, case)
-        proposal = chosen.proposal
-        self._decide(now_s, picture, proposal.action, dict(proposal.shift), proposal.shows_after_s)
-        case.stuck_s = None
-        case.promised += chosen.relief
-        case.cures.add(proposal.cure)
-        case.actions.append(proposal.action)
-        case.waits = proposal.cure not in ("move", "split")
-        return Decision(spot, proposal.cure, proposal.action, chosen.what)
-
-    def _regret(self, now_s: float, picture: Picture, case: _Case) -> Decision | None:
-        """Reports that nothing can be done, unless something is under way."""
-        spot, settings = case.spot, self.settings
-        case.stuck_s = now_s if case.stuck_s is None else case.stuck_s
-        if (
-            now_s - case.stuck_s < HOPELESS_S
-            or spot.heat < settings.hot_at
-            or case.actions
-            or (case.reported_s is not None and now_s - case.reported_s < REPEAT_NOTICE_S)
-            or not self._restraint.has_moves_left(now_s, settings.moves_per_minute)
-        ):
-            return None
-        case.reported_s = now_s
-        return Decision(spot, None, None, regret(spot, picture, settings))
-
-    def _undo(self, now_s: float, picture: Picture) -> list[Decision]:
-        """Back to normal, one thing at a time, and nothing that would be a reversal."""
-        idle = self._normal.evaluate(now_s, picture, self.settings.cool_at, self.readers)
-        for each in () if self._cases else idle:
-            if self._restraint.takes_back(each.action, now_s):
+    def _mitigate(self, now_s: float, snapshot: Picture) -> list[Decision]:
+        """Returns the decisions for the hot nodes, hottest first, up to the first one with an action."""
+        decisions: list[Decision] = []
+        for hot in self._hottest_first():
+            decision = self._mitigate_node(now_s, snapshot, hot)
+            if decision is None:
                 continue
-            if self._restraint.may(each.action, now_s, self.settings.moves_per_minute):
-                self._decide(now_s, picture, each.action, each.shift)
-                return [Decision(None, None, each.action, each.what)]
+            decisions.append(decision)
+            if decision.action is not None:
+                break
+        return decisions
+
+    def _mitigate_node(self, now_s: float, snapshot: Picture, hot: _HotNode) -> Decision | None:
+        """Chooses a mitigation for one hot node, and records it as pending.
+
+        Returns a decision without an action if nothing helps, and None if it is better to wait.
+        """
+        node, settings = hot.spot.node, self.settings
+        if now_s - hot.hot_since_s < CLEAR_S:
+            return None
+        if hot.must_await_effect and hot.actions:
+            return None
+        if not snapshot.is_hot(node, snapshot.expected[node], settings.cool_at):
+            return None  # The pending actions should be enough.
+
+        def is_allowed(proposal: Proposal) -> bool:
+            if self._rate_limiter.is_barred(node, proposal.cure, now_s):
+                return False
+            return self._rate_limiter.may(proposal.action, now_s, settings.moves_per_minute)
+
+        choice = choose(hot.spot, snapshot, settings, is_allowed)
+        if choice is None:
+            return self._report_no_action(now_s, snapshot, hot)
+        proposal = choice.proposal
+        self._record_action(now_s, snapshot, proposal.action, dict(proposal.shift), proposal.shows_after_s)
+        hot.no_action_since_s = None
+        hot.expected_relief += choice.relief
+        hot.mitigations.add(proposal.cure)
+        hot.actions.append(proposal.action)
+        hot.must_await_effect = proposal.cure not in ("move", "split")
+        return Decision(hot.spot, proposal.cure, proposal.action, choice.what)
+
+    def _report_no_action(self, now_s: float, snapshot: Picture, hot: _HotNode) -> Decision | None:
+        """Returns a decision that explains why nothing helps the node; None if no such report is due."""
+        settings = self.settings
+        if hot.no_action_since_s is None:
+            hot.no_action_since_s = now_s
+        if now_s - hot.no_action_since_s < HOPELESS_S:
+            return None
+        if hot.spot.heat < settings.hot_at or hot.actions:
+            return None  # The node is only warm by now, or earlier actions may still help.
+        if hot.no_action_reported_s is not None and now_s - hot.no_action_reported_s < REPEAT_NOTICE_S:
+            return None
+        if not self._rate_limiter.has_moves_left(now_s, settings.moves_per_minute):
+            return None  # A move may become possible when the budget allows it again.
+        hot.no_action_reported_s = now_s
+        return Decision(hot.spot, None, None, regret(hot.spot, snapshot, settings))
+
+    def _revert(self, now_s: float, snapshot: Picture) -> list[Decision]:
+        """Returns at most one decision that undoes an old mitigation which is no longer needed."""
+        # The reverter measures how long each mitigation has been idle, so it runs even while a node is hot.
+        reverts = self._reverter.evaluate(now_s, snapshot, self.settings.cool_at, self.readers)
+        if self._hot_nodes:
+            return []
+        for revert in reverts:
+            if self._rate_limiter.takes_back(revert.action, now_s):
+                continue
+            if self._rate_limiter.may(revert.action, now_s, self.settings.moves_per_minute):
+                self._record_action(now_s, snapshot, revert.action, revert.shift)
+                return [Decision(None, None, revert.action, revert.what)]
         return []
 
-    def _decide(
+    def _record_action(
         self,
         now_s: float,
-        picture: Picture,
+        snapshot: Picture,
         action: Action,
         shift: dict[str, float],
-        shows_after_s: float = 0.0,
+        effect_delay_s: float = 0.0,
     ) -> None:
-        before: str | int | None = None
+        """Counts an action against the rate limits, and expects `shift`, its change of each node's load."""
+        # The rate limiter needs the previous leader or number of readers to recognise a later reversal.
+        previous: str | int | None = None
         if isinstance(action, LeadElsewhere | MoveShard):
-            before = picture.leaders.get(action.shard)
+            previous = snapshot.leaders.get(action.shard)
         elif isinstance(action, SetReaders):
-            before = picture.map.shards[action.shard].readers
-        self._restraint.did(action, now_s, before)
-        self._orders.give(action, shift, now_s, shows_after_s)
-        picture.expect(shift)
+            previous = snapshot.map.shards[action.shard].readers
+        self._rate_limiter.did(action, now_s, previous)
+        self._pending.give(action, shift, now_s, effect_delay_s)
+        snapshot.expect(shift)
+
+    def _hottest_first(self) -> list[_HotNode]:
+        return sorted(self._hot_nodes.values(), key=lambda hot: -hot.spot.heat)

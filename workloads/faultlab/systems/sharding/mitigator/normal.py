@@ -1,8 +1,8 @@
 """Finds mitigations that are no longer needed.
 
-That is the case where for a minute the nodes would have been cool without it, or it has hardly had any load.
-New keys that were scattered stay so, since their places depend on it; a counter in parts is still added up,
-but written in one place.
+A mitigation is no longer needed if, for a minute, the nodes would have been cool without it or it has carried
+hardly any load. Scattering is never reverted, because the tokens of the scattered keys depend on it. A
+reverted sub-sharded counter is written as one key again, but reads still add up its sub-shards.
 """
 
 from collections.abc import Container, Iterator, Mapping
@@ -16,13 +16,13 @@ from .contract import Action, DropRule, MergeShard, SetReaders, SetRule
 from .picture import CERTAIN, Picture
 
 FOR_S = 60.0
+"""How long a mitigation must have been unnecessary before it is reverted."""
 HARDLY = 0.25
-"""Relative to the mean node load. This much may return even to a warm node, which can then shed other
-load."""
+"""The load, relative to the mean, that may return even to a warm node, which can then shed other load."""
 
 
 class Relief(NamedTuple):
-    """One thing that could be undone."""
+    """An action that would undo a mitigation, with the expected change of each node's load."""
 
     action: Action
     shift: dict[str, float]
@@ -30,35 +30,38 @@ class Relief(NamedTuple):
 
 
 class Normal:
-    """Remembers since when what is not needed."""
+    """Tracks how long each mitigation has been unnecessary."""
 
     def __init__(self) -> None:
         self._split_from: dict[ShardId, ShardId] = {}
+        """Maps each shard that a split created to the shard that it came from."""
         self._idle_since_s: dict[Action, float] = {}
 
     def learn(self, shard: ShardId, new: ShardId) -> None:
-        """Records the new shard that splitting a hot shard created."""
+        """Records that splitting `shard` created `new_shard`, so that the two can be merged later."""
         self._split_from[new] = shard
 
     def evaluate(self, now_s: float, picture: Picture, cool_at: float, readers: int) -> list[Relief]:
-        """Returns the mitigations that have not been needed for FOR_S. `readers`: so many followers of each
-        shard read anyway."""
+        """Returns the reverts of the mitigations that have been unnecessary for `MIN_IDLE_S`.
+
+        `readers` is the number of followers of each shard that serve reads even without a mitigation.
+        """
         shards = picture.map.shards
         self._split_from = {
-            new: shard
-            for new in self._split_from
-            if new in shards and (shard := self._origin(new, shards)) is not None
+            new_shard: shard
+            for new_shard in self._split_from
+            if new_shard in shards and (shard := self._origin(new_shard, shards)) is not None
         }
         idle = {
-            each.action: each
-            for each in _cures(picture, readers, self._split_from)
-            if not _needed(picture, each.shift, cool_at)
+            revert.action: revert
+            for revert in _cures(picture, readers, self._split_from)
+            if not _needed(picture, revert.shift, cool_at)
         }
         self._idle_since_s = {action: self._idle_since_s.get(action, now_s) for action in idle}
         return [idle[action] for action, since_s in self._idle_since_s.items() if now_s - since_s >= FOR_S]
 
     def _origin(self, new: ShardId, shards: Container[ShardId]) -> ShardId | None:
-        """The shard that it was split from, or where that has gone since."""
+        """Returns the nearest ancestor of `new_shard` that still exists, or None."""
         shard = self._split_from.get(new)
         while shard is not None and shard not in shards:
             shard = self._split_from.get(shard)
@@ -66,7 +69,10 @@ class Normal:
 
 
 def _needed(picture: Picture, shift: Mapping[str, float], cool_at: float) -> bool:
-    """Whether a node would be too hot without it. Less certainty will do than for a new hot spot."""
+    """Returns whether a node would be too hot if a revert shifted the load by `shift`.
+
+    Keeping a mitigation requires less statistical certainty than detecting a new hot spot.
+    """
     return any(
         load > HARDLY * picture.fair[node]
         and picture.is_hot(node, picture.expected[node] + load, cool_at, CERTAIN / 2)
@@ -76,38 +82,43 @@ def _needed(picture: Picture, shift: Mapping[str, float], cool_at: float) -> boo
 
 
 def _cures(picture: Picture, readers: int, split_from: Mapping[ShardId, ShardId]) -> Iterator[Relief]:
+    """Yields a revert for every cached key, sub-sharded counter, extra read replica and split in force."""
     for rule in picture.map.rules:
         if isinstance(rule, Cached):
             reads = picture.reads_of(rule.key)
-            back = _gathered(picture, picture.shard_of(rule.key), reads)
+            shift = _gathered(picture, picture.shard_of(rule.key), reads)
             key = words.key(rule.key)
             yield Relief(
-                DropRule(rule), back, f"{key} is read {reads:.0f} times a second: its leader answers again"
+                DropRule(rule), shift, f"{key} is read {reads:.0f} times a second: its leader answers again"
             )
         elif isinstance(rule, SubSharded) and rule.written:
             writes = picture.writes_of(rule.key)
-            back = _gathered(picture, picture.shard_of(rule.key), writes)
-            what = f"{words.key(rule.key)} is written {writes:.0f} times a second: it is one counter again"
-            yield Relief(SetRule(replace(rule, written=False)), back, what)
-    for shard, place in picture.map.shards.items():
-        if shard not in picture.busy and place.readers > readers:
-            reads = picture.reads(shard)
-            back = _gathered(picture, shard, reads * (1 - (1 + readers) / (1 + place.readers)))
-            who = f"{readers} of its followers will do" if readers else "its leader answers alone again"
-            what = f"{words.shard(shard)} is read {reads:.0f} times a second: {who}"
-            yield Relief(SetReaders(shard, readers), back, what)
-    for new, shard in sorted(split_from.items(), reverse=True):  # What was split last goes back first.
-        if not {new, shard} & picture.busy and new in picture.shards:
-            load = picture.with_leader(picture.shards[new])
-            leaders = picture.leaders.get(shard), picture.leaders[new]
-            back = {} if leaders[0] in (None, leaders[1]) else {str(leaders[0]): load, leaders[1]: -load}
-            what = (
-                f"{words.shard(new)} has {load:.0f} operations a second: it goes back to {words.shard(shard)}"
+            shift = _gathered(picture, picture.shard_of(rule.key), writes)
+            explanation = (
+                f"{words.key(rule.key)} is written {writes:.0f} times a second: it is one counter again"
             )
-            yield Relief(MergeShard(new, shard), back, what)
+            yield Relief(SetRule(replace(rule, written=False)), shift, explanation)
+    for shard, placement in picture.map.shards.items():
+        if shard not in picture.busy and placement.readers > readers:
+            reads = picture.reads(shard)
+            shift = _gathered(picture, shard, reads * (1 - (1 + readers) / (1 + placement.readers)))
+            outcome = f"{readers} of its followers will do" if readers else "its leader answers alone again"
+            explanation = f"{words.shard(shard)} is read {reads:.0f} times a second: {outcome}"
+            yield Relief(SetReaders(shard, readers), shift, explanation)
+    for new_shard, shard in sorted(split_from.items(), reverse=True):  # The latest split is merged first.
+        if {new_shard, shard} & picture.busy or new_shard not in picture.shards:
+            continue
+        load = picture.with_leader(picture.shards[new_shard])
+        receiver, giver = picture.leaders.get(shard), picture.leaders[new_shard]
+        shift = {} if receiver is None or receiver == giver else {receiver: load, giver: -load}
+        explanation = (
+            f"{words.shard(new_shard)} has {load:.0f} operations a second:"
+            f" it goes back to {words.shard(shard)}"
+        )
+        yield Relief(MergeShard(new_shard, shard), shift, explanation)
 
 
 def _gathered(picture: Picture, shard: ShardId, load: float) -> dict[str, float]:
     """Returns the change in load if evenly spread load goes back to the shard's leader."""
     leader = picture.leaders.get(shard)
-    return {} if leader is None else {node: -more for node, more in picture.spread(leader, load).items()}
+    return {} if leader is None else {node: -change for node, change in picture.spread(leader, load).items()}

@@ -1,8 +1,8 @@
-"""Tracks orders whose effect does not show in the samples yet.
+"""Tracks the actions whose effect does not show in the samples yet.
 
-Samples cover some seconds, and moves take time. Until both are over the load that an order will shift is
-counted where it goes, so that no heat is cured twice. Moves that others have ordered, by hand or to empty a
-node, are followed in the same way.
+Moves take time, and samples cover the last few seconds. Until the samples show an action, the load that it
+will shift is counted at its destination, so that the same load is not mitigated twice. Moves that a user
+requested, or that drain a node, are tracked in the same way.
 """
 
 from collections.abc import Collection, Iterator
@@ -24,9 +24,9 @@ from .meter import WINDOW_S
 from .picture import Picture
 
 LAPSES_S = 5.0
-"""An order that the map does not show by then was refused, or another change came first."""
+"""An action that the map does not show after this long was refused, or another change came first."""
 OBSERVED_S = 60.0
-"""Orders that are only observed count as done for this long, and may then be repeated."""
+"""In the mode "observe", an action counts as applied for this long, and may then be proposed again."""
 SETTLED_S = WINDOW_S + 1.0
 """The time after which the samples fully reflect a change."""
 
@@ -34,26 +34,31 @@ _KINDS = {MoveShard: "move", SplitShard: "split", MergeShard: "merge"}
 
 
 class Order(msgspec.Struct):
-    """One change of the map that is to come, or came a moment ago."""
+    """A change of the shard map that is yet to happen, or too recent for the samples to show."""
 
     action: Action | None
-    """None: ordered by others."""
+    """None for a move that the mitigator did not request."""
     shift: dict[str, float]
+    """The expected change of each node's load, in operations per second."""
     given_s: float
+    """When the tracking began."""
     shows_after_s: float = 0.0
+    """The delay between the action's completion and its effect on the load."""
     move: Move | None = None
     """The move in the map, while it is under way."""
     done_s: float | None = None
+    """When the map first showed the action as complete; None until then."""
     shards: set[ShardId] = msgspec.field(default_factory=set)
+    """The shards that the action affects, which no other action may touch meanwhile."""
 
 
 class Orders:
-    """The orders being tracked."""
+    """Tracks actions from the decision until the samples show their full effect."""
 
     def __init__(self) -> None:
         self._orders: list[Order] = []
         self.lapsed: list[Action] = []
-        """Not carried out as of the latest evaluation."""
+        """The actions that the latest `update` dropped because they were never carried out."""
 
     def give(self, action: Action, shift: dict[str, float], now_s: float, shows_after_s: float = 0.0) -> None:
         """Starts to track an action of the mitigator. `shift` is the expected change of each node's load."""
@@ -62,61 +67,67 @@ class Orders:
     def follow(
         self, now_s: float, picture: Picture, lapses_s: float = LAPSES_S
     ) -> list[tuple[ShardId, ShardId]]:
-        """Updates the pending actions, and adds their expected effect to the picture. Returns the splits that
-        are done now: the shard that was split, and the new one."""
+        """Updates the pending actions from the shard map, and adds their expected effect to the snapshot.
+
+        Returns the splits that have just completed, as pairs of the original shard and the new shard.
+        """
         self._adopt(now_s, picture)
         splits = self._mark_done(now_s, picture.map)
         self._drop_past(now_s, lapses_s)
-        for order in self._orders:
-            ahead = _still_ahead(order, now_s)
-            if isinstance(order.action, SetRule) and order.done_s is None:
-                picture.know(order.action.rule)
-            picture.expect({node: load * ahead for node, load in order.shift.items()}, order.shards)
+        for pending in self._orders:
+            unseen_share = _still_ahead(pending, now_s)
+            if isinstance(pending.action, SetRule) and pending.done_s is None:
+                picture.know(pending.action.rule)
+            picture.expect(
+                {node: load * unseen_share for node, load in pending.shift.items()}, pending.shards
+            )
         return splits
 
     def has(self, actions: Collection[Action]) -> bool:
-        """Whether one of these does not fully show in the samples yet."""
-        return any(order.action in actions for order in self._orders)
+        """Returns whether any of `actions` does not fully show in the samples yet."""
+        return any(pending.action in actions for pending in self._orders)
 
     def _adopt(self, now_s: float, picture: Picture) -> None:
-        """Finds the moves of the map that belong to orders; the others were ordered elsewhere."""
-        known = {order.move.id for order in self._orders if order.move}
+        """Links each new move in the map to its pending action, or tracks it as somebody else's move."""
+        tracked_ids = {pending.move.id for pending in self._orders if pending.move}
         for move in picture.map.moves:
-            if move.id in known:
+            if move.id in tracked_ids:
                 continue
-            for order in self._orders:
-                if order.move is None and order.done_s is None and _is_of(move, order.action):
+            for pending in self._orders:
+                if pending.move is None and pending.done_s is None and _is_of(move, pending.action):
                     break
             else:
-                order = Order(None, dict(_expected(move, picture)), now_s)
-                self._orders.append(order)
-            order.move = move
-            order.shards |= {move.source, move.target}
+                pending = Order(None, dict(_expected(move, picture)), now_s)
+                self._orders.append(pending)
+            pending.move = move
+            pending.shards |= {move.source, move.target}
 
     def _mark_done(self, now_s: float, shard_map: ShardMap) -> list[tuple[ShardId, ShardId]]:
-        """Notes the orders that the map now shows as done, and returns the splits among them."""
+        """Marks the actions that the map now shows as complete, and returns the splits among them."""
         under_way = {move.id for move in shard_map.moves}
-        splits = []
-        for order in self._orders:
-            if order.done_s is not None or (order.move and order.move.id in under_way):
+        splits: list[tuple[ShardId, ShardId]] = []
+        for pending in self._orders:
+            if pending.done_s is not None or (pending.move and pending.move.id in under_way):
                 continue
-            if order.move or (order.action and carried_out(order.action, shard_map)):
-                order.done_s = now_s
-                if isinstance(order.action, SplitShard) and (new := _starting_at(order.action.at, shard_map)):
-                    order.shards.add(new)
-                    if new != order.action.shard:
-                        splits.append((order.action.shard, new))
+            if pending.move or (pending.action and carried_out(pending.action, shard_map)):
+                pending.done_s = now_s
+                if isinstance(pending.action, SplitShard) and (
+                    new_shard := _starting_at(pending.action.at, shard_map)
+                ):
+                    pending.shards.add(new_shard)
+                    if new_shard != pending.action.shard:
+                        splits.append((pending.action.shard, new_shard))
         return splits
 
     def _drop_past(self, now_s: float, lapses_s: float) -> None:
-        """Forgets the orders that the samples show in full, and those that have lapsed."""
-        past = [order for order in self._orders if _is_past(order, now_s, lapses_s)]
-        self.lapsed = [order.action for order in past if order.action and order.done_s is None]
-        self._orders = [order for order in self._orders if order not in past]
+        """Forgets the actions that the samples show in full, and those that have timed out."""
+        finished = [pending for pending in self._orders if _is_past(pending, now_s, lapses_s)]
+        self.lapsed = [pending.action for pending in finished if pending.action and pending.done_s is None]
+        self._orders = [pending for pending in self._orders if pending not in finished]
 
 
 def carried_out(action: Action, shard_map: ShardMap) -> bool:
-    """Whether the map shows the effect of the action."""
+    """Returns whether the map shows the effect of the action."""
     match action:
         case LeadElsewhere(shard, to):
             return shard not in shard_map.shards or shard_map.shards[shard].nodes[0] == to
@@ -149,6 +160,7 @@ def _starting_at(place: bytes, shard_map: ShardMap) -> ShardId | None:
 
 
 def _is_of(move: Move, action: Action | None) -> bool:
+    """Returns whether a move in the map is the one that carries out `action`."""
     match action:
         case MoveShard(shard, _) | SplitShard(shard, _, _) | MergeShard(shard, _):
             return shard == move.source and _KINDS[type(action)] == move.kind
@@ -157,22 +169,23 @@ def _is_of(move: Move, action: Action | None) -> bool:
 
 
 def _expected(move: Move, picture: Picture) -> Iterator[tuple[str, float]]:
-    """Estimates the load that a move shifts: all of a shard's, or half."""
+    """Yields (node, change of load) for a move, which shifts a shard's whole load, or half for a split."""
     shard, leader = picture.shards.get(move.source), picture.leaders.get(move.source)
-    to = picture.leaders.get(move.target) if move.kind == "merge" else move.nodes[0]
-    if shard is not None and leader is not None and to is not None and to != leader:
+    new_leader = picture.leaders.get(move.target) if move.kind == "merge" else move.nodes[0]
+    if shard is not None and leader is not None and new_leader is not None and new_leader != leader:
         load = picture.with_leader(shard) * (0.5 if move.kind == "split" else 1.0)
-        yield from ((leader, -load), (to, load))
+        yield from ((leader, -load), (new_leader, load))
 
 
 def _still_ahead(order: Order, now_s: float) -> float:
-    """The part of an order's shift that the samples do not show."""
+    """Returns the share of an action's load shift that the samples do not show yet, from 1 down to 0."""
     if order.done_s is None:
         return 1.0
     return min(1.0, max(0.0, 1.0 - (now_s - order.done_s - order.shows_after_s) / WINDOW_S))
 
 
 def _is_past(order: Order, now_s: float, lapses_s: float) -> bool:
+    """Returns whether the samples show the action in full, or it has timed out without starting."""
     if order.done_s is not None:
         return now_s >= order.done_s + order.shows_after_s + SETTLED_S
     return order.move is None and now_s >= order.given_s + lapses_s

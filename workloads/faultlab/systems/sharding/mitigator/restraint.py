@@ -1,12 +1,15 @@
-"""Limits the mitigator's activity with a budget, cool-downs and a guard against reversals.
+"""Limits the mitigator's actions, so that it neither floods the store with moves nor oscillates.
 
-A reversal takes back what was done less than REVERSAL_S ago: a shard is led again where it was led before, a
-rule ends or comes back. One of these is open in that time; what is older may be undone freely. Where cures
-have not helped, they are not tried again there for a minute, then two, and so on.
+- Budget: at most `moves_per_minute` leader changes, moves, splits and merges per minute.
+- Cool-down: a shard that was moved stays where it is for `COOLDOWN_S`.
+- Reversals: an action is a reversal if it undoes an action from the last `REVERSAL_WINDOW_S`, for example by
+  giving a shard back to its previous leader. Only one reversal is allowed in that time.
+- Back-off: a mitigation that did not help a node is not tried there for a minute, then two, and so on.
 """
 
 from collections import deque
 from collections.abc import Hashable, Iterable
+from typing import NamedTuple
 
 from faultlab.contract.sharding import Cure
 
@@ -27,7 +30,15 @@ COOLDOWN_S = 15.0
 """How long a moved shard stays in place."""
 BACK_OFF_S = 60.0
 MAX_BACK_OFFS = 5
-"""Doublings: half an hour at most."""
+"""How often the back-off may double, which limits it to about half an hour."""
+
+
+class _BackOff(NamedTuple):
+    """The back-off of one kind of mitigation on one node."""
+
+    until_s: float
+    failures: int
+    """How many times in a row the mitigation did not help."""
 
 
 class Restraint:
@@ -39,17 +50,18 @@ class Restraint:
         self._taken_back_by: dict[Hashable, float] = {}
         """The time of each action, keyed by the action that would undo it."""
         self._reversed_s = -REVERSAL_S
-        self._barred: dict[tuple[str, Cure], tuple[float, int]] = {}
-        """By node: until when, and how often it did not help."""
+        self._barred: dict[tuple[str, Cure], _BackOff] = {}
+        """The back-offs by node and kind of mitigation."""
 
     def has_moves_left(self, now_s: float, moves_per_minute: int) -> bool:
-        """Whether the budget is not used up."""
+        """Returns whether fewer than `moves_per_minute` moves were made in the last minute."""
         while self._moves and self._moves[0] <= now_s - 60:
             self._moves.popleft()
         return len(self._moves) < moves_per_minute
 
     def may(self, action: Action, now_s: float, moves_per_minute: int) -> bool:
-        """Whether neither the budget nor an earlier action is in the way."""
+        """Returns whether the budget, the shard's cool-down and the limit on reversals all allow
+        the action."""
         if _places(action) and not self.has_moves_left(now_s, moves_per_minute):
             return False
         if isinstance(action, LeadElsewhere | MoveShard):
@@ -59,36 +71,44 @@ class Restraint:
         return not self.takes_back(action, now_s) or now_s - self._reversed_s >= REVERSAL_S
 
     def takes_back(self, action: Action, now_s: float) -> bool:
-        """Whether it would be a reversal."""
+        """Returns whether the action would undo an action from the last `REVERSAL_WINDOW_S`."""
         done_s = self._taken_back_by.get(_name(action))
         return done_s is not None and now_s - done_s < REVERSAL_S
 
     def did(self, action: Action, now_s: float, before: str | int | None) -> None:
-        """Records a decision. `before`: the shard's previous leader, or its previous number of read
-        replicas."""
+        """Records an action that the mitigator has chosen.
+
+        `previous` is what the action replaces: the shard's leader, or its number of read replicas.
+        """
         if self.takes_back(action, now_s):
             self._reversed_s = now_s
         if _places(action):
             self._moves.append(now_s)
         if isinstance(action, LeadElsewhere | MoveShard):
-            self._moved_s = {shard: at for shard, at in self._moved_s.items() if now_s - at < COOLDOWN_S}
+            self._moved_s = {
+                shard: moved_s for shard, moved_s in self._moved_s.items() if now_s - moved_s < COOLDOWN_S
+            }
             self._moved_s[action.shard] = now_s
         self._taken_back_by = {
-            name: done_s for name, done_s in self._taken_back_by.items() if now_s - done_s < REVERSAL_S
+            identity: done_s
+            for identity, done_s in self._taken_back_by.items()
+            if now_s - done_s < REVERSAL_S
         }
         self._taken_back_by[_opposite(action, before)] = now_s
 
     def is_barred(self, node: str, cure: Cure, now_s: float) -> bool:
-        """Whether it has not helped there lately."""
-        return now_s < self._barred.get((node, cure), (now_s, 0))[0]
+        """Returns whether the mitigation is suspended on the node because it recently did not help there."""
+        back_off = self._barred.get((node, cure))
+        return back_off is not None and now_s < back_off.until_s
 
     def learn(self, node: str, cures: Iterable[Cure], helped: bool, now_s: float) -> None:
-        """How it went."""
-        for cure in cures:
-            _, times = self._barred.pop((node, cure), (0.0, 0))
+        """Clears the back-off of each mitigation on the node if they helped; otherwise starts or
+        doubles it."""
+        for mitigation in cures:
+            failures = self._barred.pop((node, mitigation), _BackOff(0.0, 0)).failures
             if not helped:
-                until_s = now_s + BACK_OFF_S * 2 ** min(times, MAX_BACK_OFFS)
-                self._barred[node, cure] = (until_s, times + 1)
+                until_s = now_s + BACK_OFF_S * 2 ** min(failures, MAX_BACK_OFFS)
+                self._barred[node, mitigation] = _BackOff(until_s, failures + 1)
 
 
 def _places(action: Action) -> bool:
@@ -96,6 +116,7 @@ def _places(action: Action) -> bool:
 
 
 def _name(action: Action) -> Hashable:
+    """Returns a value that is equal for actions with the same effect."""
     match action:
         case LeadElsewhere(shard, to) | MoveShard(shard, (to, *_)):
             return "lead", shard, to
@@ -111,7 +132,7 @@ def _name(action: Action) -> Hashable:
 
 
 def _opposite(action: Action, before: str | int | None) -> Hashable:
-    """The name of what would take it back."""
+    """Returns what `_identify` would return for the action that undoes `action`."""
     match action:
         case LeadElsewhere(shard, _) | MoveShard(shard, _):
             return "lead", shard, before
@@ -131,4 +152,5 @@ def _key(rule: KeyRule) -> bytes:
 
 
 def _ends(action: SetRule | DropRule) -> bool:
+    """Returns whether the action switches a key rule off."""
     return isinstance(action, DropRule) or (isinstance(action.rule, SubSharded) and not action.rule.written)

@@ -1,8 +1,9 @@
-"""The heaviest items of a stream, in a fixed number of counters.
+"""Finds the heaviest items of a stream with a fixed number of counters.
 
-Space-Saving (Metwally, Agrawal, El Abbadi: Efficient Computation of Frequent and Top-k Elements in Data
-Streams, 2005). With `counters` counters and a stream of weight N, the count of an item that is held is never
-too low and at most N / `counters` too high, and every item that is heavier than that is held.
+The algorithm is Space-Saving (Metwally, Agrawal, El Abbadi: Efficient Computation of Frequent and Top-k
+Elements in Data Streams, 2005). With `counters` counters and a stream of total weight N, a tracked item's
+count is never too low, and at most N / `counters` too high. Every item heavier than N / `counters` is
+tracked.
 """
 
 from collections.abc import Hashable, Sequence
@@ -13,7 +14,7 @@ Item = TypeVar("Item", bound=Hashable)
 
 
 class SpaceSaving(Generic[Item]):
-    """One stream, or one piece of it."""
+    """Approximate counts of the heaviest items of a stream, or of one segment of a stream."""
 
     def __init__(self, counters: int) -> None:
         self._counters = counters
@@ -21,6 +22,7 @@ class SpaceSaving(Generic[Item]):
         self._lightest: list[tuple[float, int, Item]] = []
         """A heap of lazily updated counts, each a lower bound of the item's current count."""
         self._seen = 0
+        """The number of insertions so far, which breaks ties in the heap."""
 
     def add(self, item: Item, weight: float = 1) -> None:
         """Counts an item with a weight, in amortized O(log `counters`) time."""
@@ -34,34 +36,34 @@ class SpaceSaving(Generic[Item]):
             counts[item] = weight
             heappush(self._lightest, (weight, self._seen, item))
             return
-        least = self.floor
+        min_count = self.floor
         del counts[self._lightest[0][2]]
-        counts[item] = least + weight
-        heapreplace(self._lightest, (least + weight, self._seen, item))
+        counts[item] = min_count + weight
+        heapreplace(self._lightest, (min_count + weight, self._seen, item))
 
     @property
     def floor(self) -> float:
-        """Returns an upper bound for the weight of any untracked item."""
+        """An upper bound for the weight of any untracked item."""
         if len(self._counts) < self._counters:
             return 0
         while True:
-            recorded, seen, item = self._lightest[0]
+            recorded, insertion, item = self._lightest[0]
             count = self._counts[item]
             if count == recorded:
                 return count
-            heapreplace(self._lightest, (count, seen, item))
+            heapreplace(self._lightest, (count, insertion, item))
 
     def counts(self) -> dict[Item, float]:
-        """The items that are held, in no order."""
+        """Returns a copy of the tracked items' counts."""
         return dict(self._counts)
 
 
 def merged(pieces: Sequence[SpaceSaving[Item]]) -> dict[Item, float]:
-    """The counts over all pieces of a stream, with the bound of one: N / `counters` of the whole."""
-    floors = [piece.floor for piece in pieces]
+    """Returns the counts over all segments of a stream, each at most N / `counters` too high."""
+    floors = [segment.floor for segment in pieces]
     total: dict[Item, float] = {}
-    for piece, floor in zip(pieces, floors, strict=True):
-        for item, count in piece.counts().items():
-            total[item] = total.get(item, 0.0) + count - floor
+    for segment, floor in zip(pieces, floors, strict=True):
+        for element, count in segment.counts().items():
+            total[element] = total.get(element, 0.0) + count - floor
     base = sum(floors)
-    return {item: count + base for item, count in total.items()}
+    return {element: count + base for element, count in total.items()}

@@ -6,22 +6,21 @@ LONGEST = 40
 
 
 def part(share: float) -> str:
-    """Formats a share of a whole."""
+    """Formats a share of a whole as "half" or as a percentage."""
     return "half" if 0.45 <= share <= 0.55 else f"{min(share, 1.0):.0%}"
 
 
 def heat(means: float) -> str:
-    """Formats a node's heat."""
+    """Formats a node's heat, such as "2.4 times the mean"."""
     return f"{means:.1f} times the mean"
 
 
 def key(name: bytes) -> str:
-    """A key or a place in an order of keys."""
+    """Formats a key or token as printable text, shortened to `MAX_KEY_CHARS`."""
     text = name.decode(errors="backslashreplace")
     text = text if text.isprintable() else ascii(text)[1:-1]
     return text if len(text) <= LONGEST else f"{text[:LONGEST]}..."
 
 
 def shard(number: ShardId) -> str:
-    """Formats a shard's name."""
     return f"shard {number}"

@@ -1,4 +1,4 @@
-"""Cures for hot spots: each has one file and one line in the table."""
+"""The mitigation strategies. Each has one module here, and one line in `STRATEGIES`."""
 
 from collections.abc import Mapping
 from types import MappingProxyType
@@ -33,5 +33,8 @@ FOR: Mapping[HotSpotKind, tuple[tuple[Cure, ...], ...]] = MappingProxyType(
         "frontier": (("scatter",), ("move",)),
     }
 )
-"""Which of them come into question. The first are for the cause; where none of these is open, others may at
-least take away from the node what has nothing to do with it."""
+"""The mitigations that fit each kind of hot spot, in tiers.
+
+The first tier addresses the cause. The second is tried only if the first offers nothing, and moves unrelated
+load off the node.
+"""

@@ -1,7 +1,7 @@
-"""A cure is a function that examines a hot node and proposes actions.
+"""The interface of a strategy: a function that examines a hot node and proposes actions.
 
-A proposal says what it would take off the node and what it costs; which one is taken is decided elsewhere
-(choice.py). Costs are compared with that of another leader for a shard, which is 1.
+A proposal states how it would shift the load and what it costs; choice.py chooses among the proposals. The
+unit of cost is one change of a shard's leader.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -17,27 +17,26 @@ KEYS_LIKE_A_LEADER = 10_000
 MAX_RULES = 32
 """The maximum number of key rules in a map: every command is checked against them."""
 MAX_PARTS = 16
-"""The most parts of a counter or of scattered keys; a full read has to ask all of them."""
+"""The limit on a counter's sub-shards and on hash prefixes, because a full read has to query them all."""
 
 
 class Proposal(NamedTuple):
-    """One thing that could be done."""
+    """An action that would relieve a hot node, with its expected effect and its cost."""
 
     cure: Cure
     action: Action
     shift: Mapping[str, float]
-    """The load that nodes would get or lose, in operations a second."""
+    """The expected change of each node's load, in operations per second."""
     cost: float
     because: str
-    """The reason and the action: "half of it is ..., so ..."."""
+    """A clause for users that gives the cause and the action: "half of it is ..., so ..."."""
     shows_after_s: float = 0.0
     """The delay between the action and its effect on the load."""
 
 
 Policy: TypeAlias = Callable[[HotSpot, Picture, Mitigation], Iterable[Proposal]]
-"""One cure."""
+"""A function that proposes mitigations of one kind for a hot spot."""
 
 
 def begins_with(key: bytes, beginnings: Iterable[str]) -> bool:
-    """Whether a key is one of those that a setting names by how they begin."""
-    return key.startswith(tuple(each.encode() for each in beginnings))
+    return key.startswith(tuple(prefix.encode() for prefix in beginnings))

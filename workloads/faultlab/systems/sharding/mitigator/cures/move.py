@@ -10,42 +10,51 @@ from ..picture import Picture
 from .contract import KEYS_LIKE_A_LEADER, Proposal
 
 TO_FOUND_A_GROUP = 3
+"""The cost of starting a Raft group on other nodes, without the cost of copying the keys."""
 
 
 def move(spot: HotSpot, picture: Picture, _settings: Mitigation) -> Iterator[Proposal]:
-    """Proposes two targets for each shard that the node leads: the coolest node with a copy, and without."""
+    """Proposes two new leaders for each shard that the hot node leads.
+
+    One is the coolest node that already has a replica, and the other is the coolest node that has none.
+    """
     for shard in picture.free(spot.node):
-        place = picture.map.shards[shard.shard]
+        placement = picture.map.shards[shard.shard]
         load = picture.with_leader(shard)
         if load <= 0:
             continue
         share = words.part(load / picture.seen[spot.node])
-        among = [node for node in place.nodes if node != spot.node]
-        if 0 < len(among) <= place.readers:
-            load = shard.writes  # All of them serve reads, so a leader change would not help.
-        for node in picture.coolest(among)[:1]:
+        followers = [node for node in placement.nodes if node != spot.node]
+        if 0 < len(followers) <= placement.readers:
+            load = shard.writes  # All replicas serve reads already, so only the writes would move.
+        for node in picture.coolest(followers)[:1]:
             yield Proposal(
-                "move",
-                LeadElsewhere(shard.shard, node),
-                {spot.node: -load, node: load},
-                1,
-                f"{share} of it is {words.shard(shard.shard)}, so {_who(picture, node)} leads it from now on",
+                cure="move",
+                action=LeadElsewhere(shard.shard, node),
+                shift={spot.node: -load, node: load},
+                cost=1,
+                because=f"{share} of it is {words.shard(shard.shard)}, so {_who(picture, node)} leads it"
+                " from now on",
             )
         yield from _copied(spot, picture, shard, share)
 
 
 def _copied(spot: HotSpot, picture: Picture, shard: ShardSample, share: str) -> Iterator[Proposal]:
+    """Proposes moving the shard to the coolest node without a replica.
+
+    `share` is its formatted load share.
+    """
     members = picture.map.shards[shard.shard].nodes
     outside = picture.coolest(picture.seen.keys() - set(members))
     if not outside:
         return
     node, load = outside[0], picture.with_leader(shard)
     yield Proposal(
-        "move",
-        MoveShard(shard.shard, (node, *(member for member in members if member != spot.node))),
-        {spot.node: -load, node: load},
-        TO_FOUND_A_GROUP + shard.keys / KEYS_LIKE_A_LEADER,
-        f"{share} of it is {words.shard(shard.shard)}, so it moves to {_who(picture, node)}, with its"
+        cure="move",
+        action=MoveShard(shard.shard, (node, *(member for member in members if member != spot.node))),
+        shift={spot.node: -load, node: load},
+        cost=TO_FOUND_A_GROUP + shard.keys / KEYS_LIKE_A_LEADER,
+        because=f"{share} of it is {words.shard(shard.shard)}, so it moves to {_who(picture, node)}, with its"
         f" {shard.keys} keys",
     )
 

@@ -1,7 +1,7 @@
-"""Adds a hash prefix to sequential keys from some key on, so that they do not all hit one range.
+"""Adds a hash prefix to future sequential keys, so that they do not all hit one range.
 
-That key lies ahead of those that are written now, by as many as will come until every node knows of the rule:
-older keys stay where they are, and are found there.
+The rule starts at a key that is far enough ahead for every node to learn of the rule before that key is
+written. Older keys stay where they are, and are still found there.
 """
 
 from collections.abc import Iterator
@@ -17,8 +17,9 @@ from ..picture import Picture
 from .contract import MAX_PARTS, MAX_RULES, Proposal
 
 UNTIL_ALL_KNOW_S = 10.0
+"""The time allowed for every node to learn of a new rule."""
 TO_LOSE_THE_ORDER = 6
-"""The cost of scattering: a range read has to ask for each hash."""
+"""Scattering is costly, because a range read then has to query every hash prefix."""
 
 
 def scatter(spot: HotSpot, picture: Picture, _settings: Mitigation) -> Iterator[Proposal]:
@@ -29,17 +30,18 @@ def scatter(spot: HotSpot, picture: Picture, _settings: Mitigation) -> Iterator[
     number = spot.key[len(prefix) :]
     if not number or len(picture.rules) >= MAX_RULES:
         return
-    new = shard.writes * shard.ahead
-    first = b"%s%0*d" % (prefix, len(number), int(number) + ceil(shard.writes * UNTIL_ALL_KNOW_S))
-    known = any(isinstance(rule, Scattered) and rule.prefix == prefix for rule in picture.rules)
-    if known or len(first) > len(spot.key):
+    new_key_writes = shard.writes * shard.ahead
+    first_key = b"%s%0*d" % (prefix, len(number), int(number) + ceil(shard.writes * UNTIL_ALL_KNOW_S))
+    already_scattered = any(isinstance(rule, Scattered) and rule.prefix == prefix for rule in picture.rules)
+    if already_scattered or len(first_key) > len(spot.key):
         return
     yield Proposal(
-        "scatter",
-        SetRule(Scattered(prefix, first, MAX_PARTS)),
-        picture.spread(spot.node, new),
-        TO_LOSE_THE_ORDER,
-        f"{words.part(new / picture.seen[spot.node])} of it is new keys at the end of "
-        f"{words.shard(spot.shard)}, so from {words.key(first)} on they get one of {MAX_PARTS} hash prefixes",
+        cure="scatter",
+        action=SetRule(Scattered(prefix, first_key, MAX_PARTS)),
+        shift=picture.spread(spot.node, new_key_writes),
+        cost=TO_LOSE_THE_ORDER,
+        because=f"{words.part(new_key_writes / picture.seen[spot.node])} of it is new keys at the end of"
+        f" {words.shard(spot.shard)}, so from {words.key(first_key)} on they get one of {MAX_PARTS}"
+        " hash prefixes",
         shows_after_s=UNTIL_ALL_KNOW_S,
     )
