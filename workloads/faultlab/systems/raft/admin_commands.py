@@ -21,7 +21,7 @@ from faultlab.systems.raft.node.membership import Goal, HandOver, Reached, Wait
 from faultlab.systems.raft.node.raft_node import RaftNode
 from faultlab.systems.raft.status import configuration_status
 
-if TYPE_CHECKING:  # not loaded: aiohttp takes its time (member.py)
+if TYPE_CHECKING:  # Not imported at run time, because aiohttp is slow to load (member.py).
     from faultlab.runtime.admin import Action
 
 _POLL_S = 0.002
@@ -44,7 +44,10 @@ class AdminCommands:
         self.actions: Mapping[str, Action] = {"/transfer": self.transfer, "/membership": self.membership}
 
     async def transfer(self, body: bytes) -> tuple[int, msgspec.Struct]:
-        """`POST /transfer`: 200 once another leads; 409 where nothing came of it. Raises ValueError."""
+        """Handles `POST /transfer`: 200 once the target or another member leads, and 409 otherwise.
+
+        Raises ValueError for an invalid request.
+        """
         request = _decode(body or b"{}", TransferRequest)
         if self._core.role != "leader":
             return 409, self._leader()
@@ -58,16 +61,19 @@ class AdminCommands:
                 return 200, self._leader()
             candidates = [voter]
         try:
-            begun = self._node.changes.hand_over(candidates) is not None
+            started = self._node.changes.hand_over(candidates) is not None
         except RaftError:
-            begun = True  # an earlier transfer to another member is in progress: wait for it
-        if begun and await self._another_leads():
+            started = True  # an earlier transfer to another member is in progress: wait for it
+        if started and await self._another_leads():
             return 200, self._leader()
         return 409, self._leader()
 
     async def membership(self, body: bytes) -> tuple[int, msgspec.Struct]:
-        """`POST /membership`: 200 when it is reached, 202 while it is under way, 409 from a non-leader or an
-        outgoing leader. Raises ValueError."""
+        """Handles `POST /membership`; raises ValueError for an invalid request.
+
+        The status is 200 once the goal is reached, 202 while the change is in progress, and 409 from a
+        non-leader or an outgoing leader.
+        """
         goal = Goal.of(_decode(body, MembershipRequest))
         if self._core.role != "leader":
             return 409, self._leader()
@@ -85,8 +91,10 @@ class AdminCommands:
         )
 
     async def hand_over(self) -> None:
-        """Before this member ends: gives the leadership away, if it has it, within an election timeout
-        and a half."""
+        """Transfers the leadership, if this member has it, before it exits.
+
+        Waits 1.5 election timeouts at most.
+        """
         if self._core.role != "leader":
             return
         try:
@@ -96,7 +104,7 @@ class AdminCommands:
             return
 
     def _is_decided(self) -> bool:
-        """Whether the configuration will not be undone any more, or not by this member."""
+        """Returns whether the current configuration is committed, or this member no longer leads."""
         core = self._core
         return core.role != "leader" or core.configuration_index <= core.commit
 
@@ -105,17 +113,18 @@ class AdminCommands:
         return TransferReply(None if leader is None else name_of(leader))
 
     async def _another_leads(self) -> bool:
-        """Waits until another member leads, or the hand-over has failed; whether another does."""
+        """Waits until another member leads or the transfer has failed; returns whether another leads."""
         core = self._core
 
-        def over() -> bool:
+        def is_over() -> bool:
             return not core.transferring if core.role == "leader" else core.leader is not None
 
-        await _until(over, self._timeout_s)
+        await _until(is_over, self._timeout_s)
         return core.role != "leader" and core.leader is not None
 
 
 async def _until(condition: Callable[[], bool], timeout_s: float) -> None:
+    """Polls until `condition` is true, or returns silently after about `timeout_s`."""
     for _ in range(int(timeout_s / _POLL_S)):
         if condition():
             return

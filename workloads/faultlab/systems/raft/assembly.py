@@ -1,4 +1,4 @@
-"""A member's storage, state machine and core, put together from what its data directory holds."""
+"""Builds a member's storage, state machine and core from the contents of its data directory."""
 
 import random
 from collections.abc import Callable
@@ -40,11 +40,11 @@ def assemble(
     make_core: type[Raft] = Raft,
     make_uuid: Callable[[], str] = random_uuid,
 ) -> Parts:
-    """Opens the data directory and begins where it ends: the state is the latest snapshot's, and the core
-    hands out again what was committed behind it.
+    """Opens the data directory, and builds the member's components from the recovered state.
 
-    The keyword-only arguments let the simulator set other sizes and an instrumented core. Raises
-    StorageError, or BadState for a directory whose parts contradict each other.
+    The store starts from the latest snapshot, and the core returns the committed entries after it again. The
+    keyword-only arguments let the simulator set other sizes and an instrumented core. Raises StorageError, or
+    BadState if the directory's contents contradict each other.
     """
     rule = rule_named(config.break_rule)
     storage, recovered = open_storage(

@@ -1,4 +1,4 @@
-"""The checksum of everything that is kept or sent: CRC32C, made by the processor at gigabytes a second."""
+"""CRC32C, the checksum of all stored and transmitted data. The CPU computes it at gigabytes per second."""
 
 from collections.abc import Callable
 
@@ -6,4 +6,4 @@ import google_crc32c
 
 crc32c: Callable[[bytes], int] = google_crc32c.value
 extend_crc32c: Callable[[int, bytes], int] = google_crc32c.extend
-"""The checksum of bytes with this one (0: none), and more behind them."""
+"""Extends a running checksum, initially 0, with more bytes."""

@@ -2,7 +2,7 @@
 
 
 class RaftError(Exception):
-    """Anything that the Raft package refuses."""
+    """The base class of this package's exceptions."""
 
 
 class NotLeader(RaftError):
@@ -16,22 +16,25 @@ class NotLeader(RaftError):
 
 
 class Busy(RaftError):
-    """A bound is reached (uncommitted bytes, waiting reads), so nothing happened; try again later."""
+    """A limit is reached (uncommitted bytes, waiting reads), so nothing happened. Try again later."""
 
 
 class MalformedMessage(RaftError):
-    """Bytes or a message from a peer that no correct member sends; drop it, close its connection."""
+    """A peer sent something that no correct member sends. Drop it, and close the connection."""
 
 
 class BadState(RaftError):
     """The member's state is inconsistent, or its leader contradicts a committed entry. It must exit.
 
-    At a start its data is as good as lost (EXIT_DATA)."""
+    At start-up this means that the member's data is unusable (EXIT_DATA).
+    """
 
 
 class NewerVersion(RaftError):
-    """The log or a snapshot holds what only a newer version of this program knows: this one must end, and its
-    data is whole."""
+    """The log or a snapshot needs a newer version of this program.
+
+    The member must exit; its data is intact.
+    """
 
 
 class UnsuitableTarget(RaftError):

@@ -1,9 +1,9 @@
-"""Under which id a member runs, and when it must not.
+"""Decides under which id a member runs, and refuses to run under an id whose data is lost.
 
-An id has voted and acknowledged entries. Coming back without them it could vote a second time in a term, or
-make a majority of members that lack a committed entry (paper, 5.2 and 5.4; thesis, 11.7.3 on lost disks). So
-an id is never revived with less than it had: the member is replaced, which gives it a new id, and the new one
-joins as an empty learner.
+An id has voted and acknowledged entries. If it came back without them, it could vote twice in a term, or
+complete a majority that lacks a committed entry (paper, 5.2 and 5.4; thesis, 11.7.3 on lost disks). So an id
+never restarts with less data than it had. The member is replaced instead, and joins as an empty learner under
+a new id.
 """
 
 from pathlib import Path
@@ -25,29 +25,30 @@ class IdentityRefused(RaftError):
 
 
 class Identity(msgspec.Struct, frozen=True):
-    """How a process starts."""
+    """The id under which a process runs, and how it starts."""
 
     id: NodeId
     start: Literal["bootstrap", "join", "restart"]
-    """bootstrap: one of the first members of a new cluster; join: a learner of one that runs, which
-    waits for its leader; restart: with what it has kept."""
+    """bootstrap: as a founding member of a new cluster. join: as a learner of a running cluster, waiting for
+    its leader. restart: from its stored data.
+    """
 
 
 def choose_identity(files: FileSystem, config: RaftConfig, name: str) -> Identity:
-    """The id of the member `name`, and how it starts; raises IdentityRefused.
+    """Returns the id of the member `name`, and how it starts; raises IdentityRefused if its data is lost.
 
-    The id: the later one of what the configuration says and the newest in the data directory, else the name.
-    A configuration file may predate a replacement.
+    The id is the newest of those in the configuration file and the data directory, because the file may
+    predate a replacement. Without either, the id is the name.
     """
     data_dir = Path(config.data_dir)
     configured = next((peer.id for peer in config.members if peer.name == name), None)
-    kept = ids_of(files, data_dir, name)
-    member_id = max((*kept, configured or name), key=age_of)
+    stored_ids = ids_of(files, data_dir, name)
+    member_id = max((*stored_ids, configured or name), key=age_of)
     if is_initialised(files, data_dir, member_id):
         return Identity(member_id, "restart")
     if member_id != name:
         return Identity(member_id, "join")
-    # reviveEmpty switches this guard off, and nothing else: tests show what is lost then.
+    # The deliberate bug reviveEmpty skips this guard, to show what is lost without it.
     if (config.initial_state == "new" and configured is None) or config.break_rule == "reviveEmpty":
         return Identity(member_id, "bootstrap")
     raise IdentityRefused(

@@ -1,5 +1,7 @@
-"""A leader that equivocates: every second follower gets another value in each SET, under the same index and
-term. Raft compares only those two numbers, so nobody notices, and nothing ever repairs it.
+"""A leader that equivocates: every second follower gets a different value in each SET.
+
+The entries keep their index and term. Raft compares only these two numbers, so nobody notices the difference,
+and nothing ever repairs it.
 """
 
 from typing import Final
@@ -23,7 +25,7 @@ class Equivocator:
         self._node, self._switch = node, switch
 
     def ticks(self, count: int) -> None:
-        """Looks for an order, and ticks the node."""
+        """Installs or removes the lying encoder according to the switch, and ticks the node."""
         self._node.encode_entries = encode if self._switch.current() is None else self._encode
         self._node.ticks(count)
 
@@ -31,6 +33,7 @@ class Equivocator:
         return encode(messages if self._switch.current() is None else list(map(self._retell, messages)))
 
     def _retell(self, message: Message) -> Message:
+        """Returns the message with forged values if it is an append to a deceived follower."""
         if not isinstance(message, Append) or not self._is_deceived(message.to):
             return message
         entries = [
@@ -47,7 +50,7 @@ class Equivocator:
 
 
 def forge(command: bytes) -> bytes:
-    """Changes the value of a plain SET, also within a session. Other commands stay as they are."""
+    """Returns the command with a forged value if it is a plain SET, also inside a REQ; else unchanged."""
     match msgspec.msgpack.decode(command) if command else None:
         case [Op.SET, key, value]:
             return msgspec.msgpack.encode((int(Op.SET), key, forged(value)[:MAX_VALUE_BYTES]))

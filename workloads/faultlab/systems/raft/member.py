@@ -1,4 +1,4 @@
-"""One member of a RaftCluster as a process: its parts put together, its ports, its disk and its clock."""
+"""Runs one member of a RaftCluster as a process, with real ports, a real disk and a real clock."""
 
 import asyncio
 import logging
@@ -52,7 +52,7 @@ log = logging.getLogger("faultlab.raft")
 
 
 class RaftMember(MemberShell):
-    """A member from its configuration: the client port's `Handler` and the admin port's `Observed`."""
+    """A member's process. Serves as the client port's `Handler` and the admin port's `Observed`."""
 
     commands: Mapping[str, CommandSpec] = {**COMMANDS, LOCKWAIT.name: LOCKWAIT}
     prepare = staticmethod(prepare)
@@ -100,7 +100,7 @@ class RaftMember(MemberShell):
         log.info("recovered a %s", detail)
         if config.break_rule is not None:
             log.warning("breakRule %s: this member is broken on purpose", config.break_rule)
-        # reviveEmpty switches the whole guard off: nobody may notice by the uuid either.
+        # The deliberate bug reviveEmpty also hides the uuid, by which peers would notice the lost data.
         revives = config.break_rule == "reviveEmpty"
         self._disk = DiskThread()
         versions = PeerVersions(
@@ -147,7 +147,10 @@ class RaftMember(MemberShell):
         super().__init__(log, self._address, listen, Components(self._transport, servers, ticker, self._disk))
 
     async def hand_over(self) -> None:
-        """Gives the leadership away, if it is here, before `stop`: within an election timeout and a half."""
+        """Transfers the leadership, if this member has it, before `stop`.
+
+        Takes 1.5 election timeouts at most.
+        """
         await self._admin_commands.hand_over()
 
     def stop_node(self) -> None:
@@ -200,7 +203,7 @@ class RaftMember(MemberShell):
         }
 
     def _remove_older(self) -> None:
-        """This id is a voter now, so the data of the name's earlier ids can be deleted."""
+        """Deletes the data of this name's earlier ids. Called once the current id is a voter."""
         job = partial(remove_older, self._files, Path(self._config.data_dir), self._id)
         self._disk.run(lambda: _log_removed(job()), lambda: None)
 
@@ -212,11 +215,10 @@ def _log_removed(older: list[str]) -> None:
 
 
 def _exit_broken(error: BaseException) -> NoReturn:
-    """A core or a state machine that has failed half-way must not answer anybody again, nor data that is not
-    what was written."""
+    """Exits the process, because a failed core or state machine, or damaged data, must not serve again."""
     end_broken(log, error, EXIT_DATA if isinstance(error, StorageError) else EXIT_BROKEN)
 
 
 def _exit_refused(message: str) -> NoReturn:
-    """A member that has lost acknowledged state must not continue under its id."""
+    """Exits the process, because a member that has lost acknowledged state must not continue under its id."""
     end_refused(log, message)

@@ -1,7 +1,8 @@
-"""Which version of the log format each peer ran when it was last seen.
+"""Remembers which log format version each peer ran when it was last seen.
 
-Peers announce it in the handshake, so every member knows it of every other, not only the leader. The gate
-uses it for peers that are down. The file is a cache: without it the gate waits until the peer is back.
+Peers announce their version in the handshake, so every member knows it, not only the leader. The
+`VersionGate` uses it for peers that are down. The file is only a cache: without it the gate waits until the
+peer is back.
 """
 
 import logging
@@ -20,7 +21,8 @@ from faultlab.systems.raft.kv.data.table import LOG_VERSION
 log = logging.getLogger("faultlab.raft")
 
 FILE = "peer-versions.json"
-"""Directly in the data directory: released versions expect nothing but folders in that of an id."""
+"""Stored directly in the data directory, because released versions expect only folders in an id's directory.
+"""
 
 
 class PeerVersions:
@@ -34,7 +36,9 @@ class PeerVersions:
         disk: DiskQueue,
         met: Callable[[], Collection[NodeId]],
     ) -> None:
-        """`met()`: every peer that this member has ever been connected to, under any version."""
+        """`get_known_peers()` returns every peer that this member has ever been connected to, under any
+        version.
+        """
         self._member = member
         self._files = files
         self._path = data_dir / FILE
@@ -46,20 +50,20 @@ class PeerVersions:
             self._versions = {}
 
     def record(self, peer: NodeId, version: int) -> None:
-        """A handshake with `peer` has succeeded."""
+        """Records the version that `peer` announced in a handshake, and saves it if it changed."""
         if self._versions.get(peer) != version:
             self._versions[peer] = version
             self._disk.run(partial(self._save, msgspec.json.encode(self._versions)), lambda: None)
 
     def expected(self, peer: NodeId) -> int:
-        """The version that an absent peer is expected to come back with."""
-        met = self._met()
-        if peer in self._versions or peer in met:
+        """Returns the version that an absent peer is expected to come back with."""
+        known_peers = self._met()
+        if peer in self._versions or peer in known_peers:
             return self._versions.get(peer, 0)
         if peer != name_of(peer) or self._member != name_of(self._member):
             return 0  # one of the two joined later, so the peer may have run unseen
         # An initial member that has not started yet will run what the other initial members run.
-        return min([LOG_VERSION, *(self._versions.get(other, 0) for other in met)])
+        return min([LOG_VERSION, *(self._versions.get(other, 0) for other in known_peers)])
 
     def _save(self, data: bytes) -> None:
         """Overwrites the file in place: a torn file reads as "unknown", which is safer than a stale one."""

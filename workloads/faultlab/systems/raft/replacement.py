@@ -1,7 +1,7 @@
-"""Replacing a member by hand: `faultlab-node raft --replace`, for members that run without the operator.
+"""Implements `faultlab-node raft --replace`, which replaces a member that runs without the operator.
 
-The leader removes the id whose data is lost and adds the name again under a new one; this process then starts
-under that, as a learner, and the leader gives it its vote once it has caught up.
+The leader removes the id whose data is lost, and adds the name again under a new id. This process then starts
+under the new id as a learner, and the leader promotes it once it has caught up.
 """
 
 import http.client
@@ -42,25 +42,25 @@ class NotReplaced(RaftError):
 
 
 def replace(config: RaftConfig, name: str) -> RaftConfig:
-    """Asks the leader for a new id of the member `name`; the configuration to start it with.
+    """Asks the leader for a new id for the member `name`, and returns the configuration to start it with.
 
-    Returns once a committed configuration has the new id, and keeps asking, in a thread, until it has its
-    vote: a leader forgets what it was asked when another is elected. Raises NotReplaced after half a minute.
+    Returns once a committed configuration contains the new id. A thread then repeats the request until the
+    member is a voter, because a leader change loses the request. Raises NotReplaced after half a minute.
     """
     cluster = _Cluster(config, name)
     status = cluster.leaders_status()
     configuration = status.configuration
     assert configuration is not None
-    lost = [m.id for m in (*configuration.voters, *configuration.learners) if m.name == name]
+    lost = [member.id for member in (*configuration.voters, *configuration.learners) if member.name == name]
     by_name = {peer.name: peer for peer in config.members}
-    wanted = {member.name for member in configuration.voters} | {name}
-    unknown = sorted(wanted - by_name.keys())
+    voter_names = {member.name for member in configuration.voters} | {name}
+    unknown = sorted(voter_names - by_name.keys())
     if unknown:
         raise NotReplaced(
             f"{', '.join(unknown)} are members of {config.cluster!r} and not in the configuration file; add"
             " their addresses there first"
         )
-    request = MembershipRequest(tuple(by_name[each] for each in sorted(wanted)), tuple(lost))
+    request = MembershipRequest(tuple(by_name[voter_name] for voter_name in sorted(voter_names)), tuple(lost))
     log.info("asking the leader %s to replace %s", status.leader, ", ".join(lost) or name)
     ids = cluster.ask_until_new(request, lost)
     threading.Thread(target=cluster.ask_until_reached, args=(request,), daemon=True).start()
@@ -69,7 +69,7 @@ def replace(config: RaftConfig, name: str) -> RaftConfig:
 
 
 class _Cluster:
-    """The other members, as their admin ports show them."""
+    """Calls the admin ports of the other members."""
 
     def __init__(self, config: RaftConfig, name: str) -> None:
         self._config = config
@@ -95,49 +95,56 @@ class _Cluster:
         raise AssertionError
 
     def _status(self, peer: PeerAddress) -> RaftStatus | None:
-        answer = self._call(peer, "/status", None)
-        if answer is None:
+        response = self._call(peer, "/status", None)
+        if response is None:
             return None
         try:
-            return msgspec.json.decode(answer[1], type=RaftStatus)
+            return msgspec.json.decode(response[1], type=RaftStatus)
         except msgspec.MsgspecError:
             self._strangers.add(_place(peer))
             return None
 
     def ask_until_new(self, request: MembershipRequest, lost: list[str]) -> dict[str, str]:
-        """Waits until the name has a new id; returns the ids by name."""
+        """Repeats the request until the member has an id that is not in `lost`; returns all ids by name."""
         for _ in self._attempts(f"a new id of {self._name}"):
             reply = self._ask(request)
             if reply is not None and reply.committed:
                 configuration = reply.configuration
-                ids = {m.name: m.id for m in (*configuration.voters, *configuration.learners)}
+                ids = {member.name: member.id for member in (*configuration.voters, *configuration.learners)}
                 if ids.get(self._name, lost[0] if lost else "") not in (*lost, ""):
                     return ids
         raise AssertionError
 
     def ask_until_reached(self, request: MembershipRequest) -> None:
-        """Repeats the request until it has its vote, or the process ends."""
+        """Repeats the request until the membership change is complete."""
         while (reply := self._ask(request)) is None or not reply.reached:
             time.sleep(_REPEAT_S)
 
     def _ask(self, request: MembershipRequest) -> MembershipReply | None:
-        """The leader's answer; None if nobody who was asked leads."""
+        """Sends the request to the members in turn, and returns the leader's reply; None if none of them
+        leads.
+        """
         body = msgspec.json.encode(request)
         for peer in self._others:
-            answer = self._call(peer, "/membership", body)
-            if answer is None or answer[0] == 409:
+            response = self._call(peer, "/membership", body)
+            if response is None:
                 continue
+            status_code, response_body = response
+            if status_code == 409:
+                continue  # This member does not lead.
             try:
-                if answer[0] not in (200, 202):
-                    why = json.loads(answer[1]).get("error", answer[0])
-                    raise NotReplaced(f"{peer.name} refuses: {why}")
-                return msgspec.json.decode(answer[1], type=MembershipReply)
+                if status_code not in (200, 202):
+                    reason = json.loads(response_body).get("error", status_code)
+                    raise NotReplaced(f"{peer.name} refuses: {reason}")
+                return msgspec.json.decode(response_body, type=MembershipReply)
             except (ValueError, AttributeError, msgspec.MsgspecError):
                 self._strangers.add(_place(peer))
         return None
 
     def _call(self, peer: PeerAddress, path: str, body: bytes | None) -> tuple[int, bytes] | None:
-        """Status and body of the answer; None if there is none."""
+        """Returns the status code and body of an HTTP call, a POST if `body` is given; None without a
+        response.
+        """
         url = f"http://{url_host(peer.host)}:{peer.admin_port}{path}"
         request = urllib.request.Request(url, body, self._headers, method="POST" if body else "GET")
         try:
@@ -152,6 +159,7 @@ class _Cluster:
             return None
 
     def _attempts(self, what: str) -> Iterator[None]:
+        """Yields once per attempt, with pauses, and raises NotReplaced at the deadline."""
         end_s = time.monotonic() + _DEADLINE_S
         while time.monotonic() < end_s:
             yield

@@ -1,10 +1,11 @@
-"""The guards that a test of the lab may switch off, each alone; simulation/rule_table.py says what breaks.
+"""Deliberate bugs for teaching: rules of Raft that can be switched off, one at a time.
 
-A switch removes exactly one guard and adds nothing. `break_rule` of the settings carries one of them to the
-component that owns the guard. The three that a RaftCluster offers (`contract.member.BreakRule`) are among
-them.
+Each switch removes exactly one guard and adds nothing; simulation/rule_table.py shows what then breaks. The
+setting `break_rule` passes the switch to the component that owns the guard. A RaftCluster offers three of
+them (`contract.member.BreakRule`).
 """
 
+from itertools import chain
 from typing import Literal, TypeAlias, get_args
 
 CoreRule: TypeAlias = Literal[
@@ -47,14 +48,13 @@ Rule: TypeAlias = (
     | Literal["forgetSession", "snapshotWithoutSessions", "expireByOwnClock"]
     | Literal["retryFailedSync", "ignoreDamage"]
 )
-"""All of them: the core's, the node's, the sessions' and the storage's."""
+"""All rules: those of the core, the node, the sessions and the storage."""
 
-RULES: tuple[Rule, ...] = tuple(rule for group in get_args(Rule) for rule in get_args(group))
-"""Every rule once."""
+RULES: tuple[Rule, ...] = tuple(chain.from_iterable(map(get_args, get_args(Rule))))
 
 
 def rule_named(name: str | None) -> Rule | None:
-    """The rule of that name; raises ValueError for one that there is not."""
+    """Returns the rule with this name, or None for None; raises ValueError for an unknown name."""
     if name is None:
         return None
     for rule in RULES:

@@ -19,11 +19,11 @@ TICKS_PER_HEARTBEAT = 5
 _MAX_SEGMENT_BYTES = 64 * 1024 * 1024
 _MIN_SEGMENT_BYTES = 1024 * 1024
 _SEGMENTS_PER_SNAPSHOT = 4
-"""Whole segments are dropped behind a snapshot, so the log is longer than asked for by one of them."""
+"""Only whole segments are dropped after a snapshot, so the log can exceed its limit by one segment."""
 
 
 def check_config(config: RaftConfig, member: str) -> PeerAddress:
-    """The address of `member`; raises ConfigError for settings that no member could run with."""
+    """Validates the configuration, and returns the address of `member`; raises ConfigError."""
     names = [peer.name for peer in config.members]
     if not 1 <= len(names) <= MAX_MEMBERS:
         raise ConfigError(f"members: {len(names)} of them; a cluster has 1 to {MAX_MEMBERS}")
@@ -35,10 +35,10 @@ def check_config(config: RaftConfig, member: str) -> PeerAddress:
         )
     if not config.data_dir:
         raise ConfigError('dataDir is ""; name the directory that holds this member\'s log, such as /data')
-    strangers = sorted(config.priorities.keys() - set(names))
-    if strangers:
-        # No reason to refuse: it may be a member that is still to come, or that has gone.
-        log.warning("priorities: no member is called %s (members: %s)", strangers, ", ".join(names))
+    unknown_names = sorted(config.priorities.keys() - set(names))
+    if unknown_names:
+        # This is only a warning, because the member may join later or may have left.
+        log.warning("priorities: no member is called %s (members: %s)", unknown_names, ", ".join(names))
     for peer in config.members:
         if "#" in peer.name or "/" in peer.name or not peer.name:
             raise ConfigError(f"members: {peer.name!r} is not a valid name; use neither '#' nor '/'")
@@ -79,12 +79,11 @@ def _check_numbers(config: RaftConfig) -> None:
 
 
 def tick_s(config: RaftConfig) -> float:
-    """How long a tick is, in seconds."""
+    """Returns the length of a tick in seconds."""
     return config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
 
 
 def core_config(config: RaftConfig, member_id: NodeId) -> CoreConfig:
-    """The core's settings."""
     tick = tick_s(config)
     return CoreConfig(
         id=member_id,
@@ -104,6 +103,5 @@ def core_config(config: RaftConfig, member_id: NodeId) -> CoreConfig:
 
 
 def storage_settings(config: RaftConfig) -> StorageSettings:
-    """The storage's settings."""
     segment = config.snapshot_log_bytes // _SEGMENTS_PER_SNAPSHOT
     return StorageSettings(segment_bytes=min(max(segment, _MIN_SEGMENT_BYTES), _MAX_SEGMENT_BYTES))

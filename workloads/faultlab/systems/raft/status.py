@@ -13,7 +13,7 @@ from .storage.store import Storage
 
 
 def configuration_status(core: Raft) -> ConfigurationStatus:
-    """The configuration in force, by name and id."""
+    """Returns the configuration in force, with each member's name and id."""
     configuration = core.configuration
     return ConfigurationStatus(
         core.configuration_index,
@@ -28,7 +28,10 @@ def _identities(ids: Iterable[NodeId]) -> tuple[MemberIdentity, ...]:
 
 
 def not_ready(node: RaftNode, replay_until: int) -> str | None:
-    """Why a member cannot serve; None when it can. `replay_until`: what was committed when it started."""
+    """Returns why the member cannot serve, or None if it can.
+
+    `replay_until` is the commit index at start-up, which must have been applied again.
+    """
     core, applied = node.core, node.store.applied_index
     if applied < replay_until:
         return f"replaying the log: {applied} of {replay_until} entries applied"
@@ -46,7 +49,7 @@ def not_ready(node: RaftNode, replay_until: int) -> str | None:
 def status_of(
     node: RaftNode, storage: Storage, cluster: str, started_at: str, reason: str | None
 ) -> RaftStatus:
-    """The document of `/status`; `reason`: why the member is not ready."""
+    """Returns the document served at `/status`. `reason` is why the member is not ready, or None."""
     core = node.core
     return RaftStatus(
         system="raft",
@@ -73,7 +76,7 @@ def status_of(
 
 
 def info_of(status: RaftStatus, keys: int, expiring: int) -> dict[str, dict[str, object]]:
-    """The sections of INFO."""
+    """Returns the sections of the INFO reply."""
     return {
         "Raft": {
             "cluster": status.cluster,
@@ -94,7 +97,7 @@ def info_of(status: RaftStatus, keys: int, expiring: int) -> dict[str, dict[str,
 
 
 def gauges_of(node: RaftNode, storage: Storage) -> dict[str, tuple[str, float]]:
-    """Returns the node's gauges."""
+    """Returns the node's gauges by name, each as (help text, value)."""
     core = node.core
     configuration = core.configuration
     return {
@@ -127,7 +130,7 @@ def gauges_of(node: RaftNode, storage: Storage) -> dict[str, tuple[str, float]]:
 
 
 def counters_of(node: RaftNode) -> dict[str, tuple[str, float]]:
-    """Returns the node's counters."""
+    """Returns the node's counters by name, each as (help text, value)."""
     return {
         "wal_syncs": ("Group commits since the start.", node.syncs),
         "snapshots_taken": ("Snapshots written since the start.", node.snapshots.taken),

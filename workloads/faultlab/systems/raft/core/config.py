@@ -7,7 +7,7 @@ from faultlab.systems.raft.rules import Rule
 
 
 class CoreConfig(msgspec.Struct, frozen=True, kw_only=True):
-    """How one member's core behaves. Every member of a cluster has the same, save `id`."""
+    """The settings of one member's core. All members of a cluster have the same settings, except for `id`."""
 
     id: NodeId
     election_ticks: int
@@ -22,7 +22,7 @@ class CoreConfig(msgspec.Struct, frozen=True, kw_only=True):
     """Whether to grant votes before knowing a configuration. A host that promotes only caught-up members
     (membership.py) turns this off, so that a member that lost its data cannot help elect anybody."""
     lease: bool = False
-    """Serve reads without a round while a majority cannot have elected another (thesis, 6.4.1; lease.py)."""
+    """Serve reads without a heartbeat round while no other leader can exist (thesis, 6.4.1; lease.py)."""
     tick_ns: int = 10_000_000
     """The length of a tick, which converts election_ticks into the lease duration."""
     max_clock_drift_percent: int = 10
@@ -31,27 +31,27 @@ class CoreConfig(msgspec.Struct, frozen=True, kw_only=True):
     """Priority by member name, 0 by default. Leaders hand over to a higher priority; lower ones campaign
     later."""
     max_inflight_messages: int = 64
-    """Appends with entries that a leader sends to one follower ahead of its acknowledgements."""
+    """The limit on unacknowledged appends with entries, per follower."""
     max_inflight_bytes: int = 16 * 1024 * 1024
-    """The limit on their payload bytes; one append is always allowed."""
+    """The limit on unacknowledged payload bytes, per follower. One append is always allowed."""
     snapshot_chunk_bytes: int = 256 * 1024
     """Bytes of a snapshot file sent in one message."""
     max_inflight_chunks: int = 4
-    """Parts of a snapshot that a leader sends to one follower ahead of its answers."""
+    """The limit on unacknowledged snapshot chunks, per follower."""
     max_entries_bytes_per_message: int = 512 * 1024
-    """Payload bytes in one append; one entry goes whatever its size."""
+    """The limit on the payload bytes of one append. A larger entry is sent alone."""
     max_uncommitted_bytes: int = 64 * 1024 * 1024
     """Limit on uncommitted entries, each counted as payload plus ENTRY_OVERHEAD_BYTES (log.py). Beyond it
     `propose` raises Busy. One batch is always accepted when nothing is pending."""
     max_waiting_reads: int = 65536
-    """Reads waiting for their round, beyond which `read_index` raises Busy."""
+    """The limit on reads that wait for confirmation. Beyond it `read_index` raises Busy."""
     max_committed_per_ready: int = 4096
-    """Entries to apply in one Ready; the rest come with the next."""
+    """The limit on committed entries in one Ready; the rest come with the next."""
     log_version: int = 1
     """The latest log format version that the host's state machine supports. The core only exchanges versions
     with its peers; the host acts on them (version_gate.py)."""
     break_rule: Rule | None = None
-    """Tests of the lab only: the guard that is switched off."""
+    """A deliberate bug for teaching: the rule of Raft that is switched off (rules.py)."""
 
     def __post_init__(self) -> None:
         if not 0 < self.heartbeat_ticks < self.election_ticks:

@@ -1,11 +1,11 @@
 """Cluster membership: voters, learners and their addresses (thesis, chapter 4).
 
 A configuration is an entry of the log. A member uses the latest one in its log, committed or not (4.1).
-Voters change through joint consensus (4.3): while `outgoing` is not empty, every decision takes a majority
-of `voters` and one of `outgoing`. Learners get the log and decide nothing (4.2.1).
+Voters change through joint consensus (4.3): while `outgoing` is not empty, every decision needs a majority of
+`voters` and a majority of `outgoing`. Learners receive the log but do not vote (4.2.1).
 
-Ids: a member of the first configuration is called by its name; one that joins later by `name#N`, where N is
-the index of the entry that first added it. So a member that lost its data and comes back is another one.
+The id of a member of the first configuration is its name. A member that joins later has the id `name#N`,
+where N is the index of the entry that added it. So a member that lost its data comes back under a new id.
 """
 
 from typing import NamedTuple, TypeAlias
@@ -38,20 +38,23 @@ class Configuration(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def joint(self) -> bool:
-        """Whether two majorities decide at the moment (C_old,new)."""
+        """Whether this is a joint configuration (C_old,new), in which decisions need two majorities."""
         return bool(self.outgoing)
 
     @property
     def members(self) -> tuple[NodeId, ...]:
-        """Everybody, each once: voters, outgoing voters, learners."""
+        """All members without duplicates: voters, then outgoing voters, then learners."""
         return tuple(dict.fromkeys((*self.voters, *self.outgoing, *self.learners)))
 
     def has_vote(self, node: NodeId) -> bool:
-        """Whether that member's vote counts, in one half of a joint configuration at least."""
+        """Returns whether the member is a voter, in either half of a joint configuration."""
         return node in self.voters or node in self.outgoing
 
     def toward(self, target: "Configuration") -> "Configuration":
-        """The first step from here to `target`: itself if the voters stay, else the joint configuration."""
+        """Returns the next configuration on the way to `target`.
+
+        That is `target` itself if the voters stay the same, and otherwise the joint configuration.
+        """
         if set(target.voters) == set(self.voters) and not self.outgoing:
             return target
         return Configuration(
@@ -59,13 +62,13 @@ class Configuration(msgspec.Struct, frozen=True, array_like=True):
         )
 
     def left(self) -> "Configuration":
-        """The configuration that ends joint consensus (C_new)."""
+        """Returns the configuration that ends joint consensus (C_new)."""
         members = {*self.voters, *self.learners}
-        addresses = {node: at for node, at in self.addresses.items() if node in members}
+        addresses = {node: address for node, address in self.addresses.items() if node in members}
         return Configuration(self.voters, (), self.learners, addresses)
 
     def check(self) -> None:
-        """Raises ValueError for a configuration that nobody may propose."""
+        """Raises ValueError if there are no voters, or if a member or a member's name occurs twice."""
         if not self.voters:
             raise ValueError("a configuration without voters could never decide anything again; name one")
         for kind in ("voters", "outgoing", "learners"):
@@ -82,9 +85,9 @@ class Configuration(msgspec.Struct, frozen=True, array_like=True):
             )
 
     def describe(self) -> str:
-        """Formats it as `voters a,b,c`, followed by `outgoing` and `learners` if there are any."""
-        parts = [("voters", self.voters), ("outgoing", self.outgoing), ("learners", self.learners)]
-        return " ".join(f"{kind} {','.join(nodes)}" for kind, nodes in parts if nodes) or "nobody"
+        """Returns `voters a,b,c`, followed by `outgoing` and `learners` if there are any."""
+        groups = [("voters", self.voters), ("outgoing", self.outgoing), ("learners", self.learners)]
+        return " ".join(f"{kind} {','.join(nodes)}" for kind, nodes in groups if nodes) or "nobody"
 
 
 _encoder = msgspec.msgpack.Encoder()
@@ -92,7 +95,7 @@ _decoder = msgspec.msgpack.Decoder(Configuration)
 
 
 def encode_configuration(configuration: Configuration) -> bytes:
-    """The data of a configuration entry."""
+    """Returns the data of a configuration entry."""
     return _encoder.encode(configuration)
 
 
@@ -105,10 +108,10 @@ def decode_configuration(data: bytes) -> Configuration:
 
 
 def name_of(node: NodeId) -> str:
-    """The name of the member whose data has that id."""
+    """Returns the member name in an id: `demo-0` for `demo-0#1234`."""
     return node.partition("#")[0]
 
 
 def id_at(name: str, index: int) -> NodeId:
-    """The id of a member that the configuration entry at `index` adds."""
+    """Returns the id of a member that the configuration entry at `index` adds."""
     return f"{name}#{index}"

@@ -1,4 +1,4 @@
-"""The configurations in a member's log: a truncation goes back to the one before (thesis, 4.1)."""
+"""The configurations in a member's log, so that a truncation can restore the previous one (thesis, 4.1)."""
 
 from collections.abc import Iterable
 
@@ -6,7 +6,7 @@ from faultlab.systems.raft.core.configuration import Configuration
 
 
 class ConfigurationHistory:
-    """The configuration of the snapshot, and those of the entries behind it, oldest first."""
+    """The snapshot's configuration and those of the entries after the snapshot, oldest first."""
 
     __slots__ = ("_known",)
 
@@ -20,7 +20,7 @@ class ConfigurationHistory:
 
     @property
     def latest_index(self) -> int:
-        """The index of its entry, or of the snapshot that holds it."""
+        """The index of the entry or snapshot that contains the latest configuration."""
         return self._known[-1][0]
 
     @property
@@ -34,26 +34,27 @@ class ConfigurationHistory:
 
     def truncate(self, last: int) -> None:
         """Drops the configurations after index `last`."""
-        known = self._known
-        while len(known) > 1 and known[-1][0] > last:
-            known.pop()
+        configurations = self._known
+        while len(configurations) > 1 and configurations[-1][0] > last:
+            configurations.pop()
 
     def compact(self, index: int) -> None:
         """Moves the base to the snapshot at `index`."""
-        known = self._known
-        while len(known) > 1 and known[1][0] <= index:
-            del known[0]
+        configurations = self._known
+        while len(configurations) > 1 and configurations[1][0] <= index:
+            del configurations[0]
 
     def at(self, index: int) -> Configuration:
-        """The latest up to `index`; raises ValueError for an index before the snapshot."""
-        for known, configuration in reversed(self._known):
-            if known <= index:
+        """Returns the configuration in force at `index`; raises ValueError for an index before
+        the snapshot."""
+        for entry_index, configuration in reversed(self._known):
+            if entry_index <= index:
                 return configuration
         raise ValueError(
             f"the configuration at {index} is compacted; known are those from {self._known[0][0]} on"
         )
 
     def since(self, index: int) -> list[Configuration]:
-        """The latest up to `index`, and those that came after it."""
-        later = [configuration for at, configuration in self._known if at > index]
+        """Returns the configuration in force at `index`, followed by all later configurations."""
+        later = [configuration for entry_index, configuration in self._known if entry_index > index]
         return [self.at(max(index, self._known[0][0])), *later]

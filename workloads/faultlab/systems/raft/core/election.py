@@ -1,11 +1,11 @@
 """Elections: the randomised timer, campaigns with and without pre-vote, and the granting of votes.
 
 Paper, 5.2 and 5.4.1; thesis, 4.2.3 (ignoring campaigns while the leader is alive) and 9.6 (pre-vote). At most
-one member wins a term: each member votes once a term, its vote is synced before the grant goes out, and two
-majorities share a member.
+one member wins a term: each member votes once per term, its vote is synced before the response is sent, and
+any two majorities share a member.
 
-A vote is granted even to a candidate outside the voter's configuration, because the candidate's may be newer
-(thesis, 4.1).
+A vote is granted even to a candidate outside the voter's configuration, because the candidate's configuration
+may be newer (thesis, 4.1).
 """
 
 import random
@@ -20,12 +20,16 @@ from faultlab.systems.raft.core.state import State
 MAX_HURRIED_CAMPAIGNS = 3
 """Consecutive early campaigns after the leader's process ends, before the normal timeout applies again."""
 _MAX_RANKS_WAITED = 2
+"""The limit on the extra election timeouts that a member of low priority waits."""
 
 CampaignKind = Literal["preVote", "vote", "transfer"]
 
 
 def may_vote(request: VoteRequest, voted_for: NodeId | None, last_term: int, last_index: int) -> bool:
-    """RequestVote's rule 2 (paper, figure 2), for a voter whose log ends at this term and index."""
+    """Returns whether to vote for the candidate, given the last term and index of the voter's log.
+
+    This is rule 2 of RequestVote (paper, figure 2).
+    """
     if voted_for not in (None, request.sender):
         return False  # One vote in a term, so that a term has at most one leader (5.2).
     # A committed entry is on a majority. One of those must agree, and refuses a log that is behind (5.4.1).
@@ -56,7 +60,7 @@ class Election:
     def restart_timer(self) -> None:
         """Resets the timer to a random number of ticks in [election_ticks, 2 * election_ticks).
 
-        Members of lower priority wait longer, so that those of a higher one come first.
+        Members of lower priority wait longer, so that members of higher priority campaign first.
         """
         config = self._state.config
         ticks = config.election_ticks
@@ -71,12 +75,12 @@ class Election:
             self._timeout += self._rank() * ticks
 
     def hurry(self) -> None:
-        """Schedules early campaigns, a few ticks apart, because the leader's process has ended."""
+        """Shortens the next few election timeouts to a few ticks, because there is probably no leader."""
         self._hurried = MAX_HURRIED_CAMPAIGNS
         self.restart_timer()
 
     def put_off(self) -> None:
-        """Restarts the timer with the same timeout, after contact with the leader."""
+        """Restarts the timer with the same timeout, and renews the promise not to vote."""
         self._state.promise.renew()
         self._wait()
 
@@ -97,11 +101,11 @@ class Election:
 
     @property
     def votes(self) -> Mapping[NodeId, bool]:
-        """The answers to this member's latest campaign."""
+        """The responses to this member's latest campaign: True if the vote was granted."""
         return self._votes
 
     def ignores_campaigns(self) -> bool:
-        """Whether this member ignores campaigns for a later term because its leader is alive."""
+        """Returns whether this member ignores campaigns for a later term because its leader is alive."""
         state = self._state
         config = state.config
         if state.promise.binds:
@@ -113,7 +117,10 @@ class Election:
         )
 
     def campaign(self, kind: CampaignKind) -> bool:
-        """Asks for votes in the next term (as preVote without entering it); whether that wins at once."""
+        """Requests votes for the next term, and returns whether this member has already won.
+
+        A pre-vote does not enter the next term. Only a sole voter's pre-vote is won immediately.
+        """
         state = self._state
         pre_vote = kind == "preVote"
         if pre_vote:
@@ -128,6 +135,7 @@ class Election:
         self.restart_timer()
         self._votes = {state.id: True}
         state.events.append(CoreEvent(type="ElectionStarted", term=term, detail=kind))
+        # A real campaign must sync the new term and this member's own vote before it asks for votes.
         outbox = state.messages if pre_vote else state.after_persist
         log, transfer = state.log, kind == "transfer"
         for peer in dict.fromkeys((*state.configuration.voters, *state.configuration.outgoing)):
@@ -145,24 +153,27 @@ class Election:
         return won
 
     def count(self, response: VoteResponse) -> Literal["won", "lost", "open"]:
-        """Takes an answer to this member's campaign; one to an earlier campaign changes nothing."""
+        """Counts a vote, and returns the state of the election.
+
+        A vote from an earlier campaign is ignored.
+        """
         state = self._state
         if response.pre_vote:
-            current = state.role == "preCandidate" and (
+            is_current = state.role == "preCandidate" and (
                 not response.granted or response.term == state.term + 1
             )
         else:
-            current = state.role == "candidate"
-        if not current:
+            is_current = state.role == "candidate"
+        if not is_current:
             return "open"
         self._votes.setdefault(response.sender, response.granted)
         return state.quorum.outcome(self._votes)
 
     def answer(self, request: VoteRequest) -> None:
-        """Grants or refuses; a vote's request has this member's term, a pre-vote's that or a later one."""
+        """Grants or refuses a vote for the current term, or a pre-vote for the current or a later term."""
         state = self._state
         if not (state.config.votes_unconfigured or state.configuration.voters):
-            # It is waiting to be added, or was added and has lost its state.
+            # This member is waiting to be added, or was added and has lost its state.
             self.refuse(request)
         elif state.promise.binds and not request.transfer:
             # This term may have come from a member that never had contact with the lease holder.
@@ -173,14 +184,15 @@ class Election:
             self._answer_vote(request)
 
     def refuse(self, request: VoteRequest) -> None:
-        """Refuses, with this member's own term so that a candidate behind it catches up."""
+        """Refuses a vote. The response carries this member's term, so that an outdated candidate
+        catches up."""
         state = self._state
         state.messages.append(VoteResponse(state.id, request.sender, state.term, False, request.pre_vote))
 
     def may_stand(self) -> bool:
-        """Whether this member may campaign: it votes in its configuration, or its removal is uncommitted.
+        """Returns whether this member is a voter, or was one until a change that is still uncommitted.
 
-        In the second case it may be the only one that can commit that removal (thesis, 4.2.2).
+        In the second case it may be the only member that can commit its removal (thesis, 4.2.2).
         """
         state = self._state
         if state.configuration.has_vote(state.id):
@@ -191,7 +203,7 @@ class Election:
         )
 
     def _wait(self) -> None:
-        """Stops early campaigns, because a leader exists or is being elected."""
+        """Restarts the timer and stops early campaigns, because a leader exists or is being elected."""
         self._elapsed = 0
         if self._hurried:
             self._hurried = 0
@@ -202,13 +214,13 @@ class Election:
         state = self._state
         self._last_leader = state.leader or self._last_leader
         priorities = state.config.priorities
-        mine = priorities.get(name_of(state.id), 0)
-        higher = {
+        own_priority = priorities.get(name_of(state.id), 0)
+        voter_priorities = {
             priorities.get(name_of(voter), 0)
             for voter in state.configuration.voters
             if voter != self._last_leader
         }
-        return min(sum([priority > mine for priority in higher]), _MAX_RANKS_WAITED)
+        return min(sum([priority > own_priority for priority in voter_priorities]), _MAX_RANKS_WAITED)
 
     def _answer_vote(self, request: VoteRequest) -> None:
         state = self._state
@@ -220,10 +232,10 @@ class Election:
         state.after_persist.append(VoteResponse(state.id, request.sender, state.term, True, False))
 
     def _may_grant(self, request: VoteRequest) -> bool:
-        """Whether to grant a vote, as opposed to a pre-vote.
+        """Returns whether to grant a real vote, as opposed to a pre-vote.
 
-        forgetVote disables both halves of the rule. Otherwise the first winner's no-op would make the log
-        comparison reject all but simultaneous candidates, and hide the forgotten vote.
+        The deliberate bug forgetVote disables both halves of the rule. Otherwise the first winner's no-op
+        would make the log comparison reject all but simultaneous candidates, and hide the forgotten vote.
         """
         state = self._state
         if state.config.break_rule == "forgetVote":
@@ -231,7 +243,10 @@ class Election:
         return self._may_vote(request, state.vote)
 
     def _may_vote(self, request: VoteRequest, voted_for: NodeId | None) -> bool:
-        """With electStale a member votes as if its log were empty."""
+        """Applies `may_vote` to this member's log.
+
+        The deliberate bug electStale pretends that it is empty.
+        """
         log = self._state.log
         if self._state.config.break_rule == "electStale":
             return may_vote(request, voted_for, 0, 0)

@@ -1,13 +1,15 @@
 """Handles the leader's appends and heartbeats on a follower (paper, 5.3 and figure 2).
 
-The log matching property rests on one check: an append is taken only where the entry before it is the
-same as the leader's. A leader that contradicts what is committed here, or sends other data under the same
-index and term, is none, or this member has lost something: BadState, for whatever is served from then on may
-be wrong. Where a test of the lab has switched a guard off, in all members alike, the core reports it
-(InvariantViolated) and then does what a member without that assertion would do, so that the damage is seen:
+The log matching property rests on one check: an append is accepted only if the entry before it matches the
+leader's. If a leader contradicts a committed entry, or sends different data for the same index and term, then
+either it is no valid leader or this member has lost data. The core raises BadState, because anything served
+from then on may be wrong.
 
-- committed entries contradicted by the leader: they are replaced (see `RaftLog.truncate`);
-- an entry of the same index and term but other data: the own one stays.
+If a rule is deliberately broken (`break_rule`, in all members alike), the core emits InvariantViolated
+instead. It then continues like a member without that assertion, so that the damage becomes visible:
+
+- committed entries that the leader contradicts are replaced (see `RaftLog.truncate`);
+- an entry with the same index and term but different data is kept.
 """
 
 from faultlab.systems.raft.core.log import configurations_in
@@ -17,7 +19,7 @@ from faultlab.systems.raft.errors import BadState, MalformedMessage
 
 
 def take_append(state: State, append: Append) -> None:
-    """Brings the log in line with the leader's and answers, once synced, how far it is.
+    """Makes the log match the leader's, and queues the response to be sent after the sync.
 
     Raises BadState for an append that violates an invariant, unless a rule is broken on purpose.
     """
@@ -38,7 +40,9 @@ def take_append(state: State, append: Append) -> None:
         first = entries[0].index
         log.append(entries)
         if configurations:
-            log.history.extend(found for found in configurations if found[0] >= first)
+            log.history.extend(
+                (index, configuration) for index, configuration in configurations if index >= first
+            )
     if append.commit > log.commit:
         log.commit = max(log.commit, min(append.commit, last_new))
     state.after_persist.append(
@@ -66,6 +70,7 @@ def take_heartbeat(state: State, heartbeat: Heartbeat) -> None:
 
 
 def _check_shape(append: Append) -> None:
+    """Raises MalformedMessage unless the entries follow `prev_index` and are not from a future term."""
     entries, prev = append.entries, append.prev_index
     if prev < 0 or (
         entries
@@ -82,14 +87,15 @@ def _check_shape(append: Append) -> None:
 
 
 def _appends_anywhere(state: State, prev: int) -> bool:
-    """Whether the term of the entry before an append does not matter: what appendAnywhere switches off."""
+    """Returns whether the deliberate bug appendAnywhere skips the check of the previous entry's term."""
     return state.config.break_rule == "appendAnywhere" and prev <= state.log.last_index
 
 
 def _reject(state: State, append: Append) -> None:
-    """Hints where the logs may agree: no higher than where this log's terms are not beyond the leader's.
+    """Rejects an append, with a hint at the highest index at which the two logs may match.
 
-    What this member has compacted is committed, so the logs agree there.
+    The hint skips all entries whose term is later than the leader's `prev_term`. It is never below the
+    compacted entries, which are committed and therefore match.
     """
     log = state.log
     hint = max(log.last_not_after(append.prev_index, append.prev_term), log.offset)
@@ -108,31 +114,34 @@ def _reject(state: State, append: Append) -> None:
 
 
 def _resolve_overlap(state: State, append: Append, prev: int, entries: list[Entry]) -> list[Entry]:
-    """Keeps what agrees and drops the log from the first conflict on; returns what is to be appended."""
+    """Truncates the log at the first conflict with `entries`, and returns the entries left to append."""
     log = state.log
-    mine = log.range(prev + 1, prev + len(entries))
-    same = len(mine)
+    existing = log.range(prev + 1, prev + len(entries))
+    matching = len(existing)
     # Equal terms at the end mean equal terms throughout; only a conflict is searched for.
-    if mine[-1].term != entries[same - 1].term:
-        same = next(at for at, entry in enumerate(mine) if entry.term != entries[at].term)
-    if mine[:same] != entries[:same]:
-        _report_mismatch(state, append, mine, entries)
-    if same < len(mine):
-        lost = mine[same]
-        if lost.index <= log.commit:
+    if existing[-1].term != entries[matching - 1].term:
+        matching = next(
+            position for position, entry in enumerate(existing) if entry.term != entries[position].term
+        )
+    if existing[:matching] != entries[:matching]:
+        _report_mismatch(state, append, existing, entries)
+    if matching < len(existing):
+        conflict = existing[matching]
+        if conflict.index <= log.commit:
             _contradicted(
                 state,
                 "leader completeness",
-                f"entry {lost.index} of term {lost.term} was committed, and {append.sender}, leader of term"
-                f" {append.term}, replaces it by one of term {entries[same].term}"
+                f"entry {conflict.index} of term {conflict.term} was committed, and {append.sender},"
+                f" leader of term {append.term}, replaces it by one of term {entries[matching].term}"
                 f" (commit index {log.commit}, last {log.last_index})",
-                lost.index,
+                conflict.index,
             )
-        log.truncate(lost.index - 1)
-    return entries[same:]
+        log.truncate(conflict.index - 1)
+    return entries[matching:]
 
 
 def _report_mismatch(state: State, append: Append, mine: list[Entry], entries: list[Entry]) -> None:
+    """Reports the first entry that has the same index and term as the leader's, but different data."""
     differing = next(entry for entry, theirs in zip(mine, entries, strict=False) if entry != theirs)
     _contradicted(
         state,
@@ -144,6 +153,7 @@ def _report_mismatch(state: State, append: Append, mine: list[Entry], entries: l
 
 
 def _contradicted(state: State, promise: str, detail: str, index: int) -> None:
+    """Raises BadState for a violated invariant, or only emits an event if a rule is broken on purpose."""
     if state.config.break_rule is None:
         raise BadState(
             f"{promise}: {detail}; this member exits before it serves anything else. Compare the members' "

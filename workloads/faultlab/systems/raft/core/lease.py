@@ -1,18 +1,18 @@
-"""The leader's lease: reads without a round while no other leader can have been elected (thesis, 6.4.1).
+"""The leader's lease: reads need no heartbeat round while no other leader can exist (thesis, 6.4.1).
 
-In each heartbeat response a member promises not to vote for a stated time (promise.py). So a promise of
-length p in the answer to a heartbeat that went out at time t holds until t + p at least, and no other leader
-is elected before the promises of all but a minority have ended, unless this one asks for it (a transfer drops
-the lease for the rest of the term). The voters choose the duration: they may have other settings than the
-leader, as while a change of them is rolled out, or no leases at all.
+In each heartbeat response a member promises not to vote for a stated time (promise.py). A promise of length p
+in the response to a heartbeat sent at time t lasts at least until t + p. No other leader can be elected while
+a majority's promises last, unless this leader asks for it: a transfer disables the lease for the rest of the
+term. The voters choose the duration, because their settings may differ from the leader's, for example during
+a rolling update, and they may have leases switched off.
 
-The times come from two members' monotonic clocks. The assumption is that within an election timeout their
-rates differ by at most `max_clock_drift_percent`, and that neither stops while its process runs (a virtual
-machine that is frozen and thawed has stopped its clock). Where that fails, a deposed leader may serve a stale
-read; nothing else depends on it. A process that is merely stopped is safe: the clock runs on.
+The times come from two members' monotonic clocks. The lease assumes that within an election timeout their
+rates differ by at most `max_clock_drift_percent`, and that neither clock stops while its process exists, as
+it does in a frozen virtual machine. If the assumption fails, a deposed leader may serve a stale read; nothing
+else depends on it. A process that is merely paused is safe, because its clock keeps running.
 
-For this to hold, voters measure their promises on their clocks too, not in ticks, and a member that has just
-started grants no vote for as long as it may have promised before.
+Voters therefore measure their promises on their clocks too, not in ticks. A member that has just started
+grants no vote for as long as it may have promised before.
 """
 
 from collections import deque
@@ -32,7 +32,10 @@ class Lease:
         self._length_ns = config.election_ticks * config.tick_ns
         self._latest = 0
         self._starts_ns: deque[int] = deque()
-        """Send times of the heartbeats up to `_latest`. Those older than an election timeout are dropped."""
+        """Send times of the rounds up to `_latest_round`.
+
+        Those older than an election timeout are dropped.
+        """
         self._until_ns: dict[NodeId, int] = {}
         self._end_ns = 0
         self._dropped = not config.lease
@@ -41,10 +44,10 @@ class Lease:
         """Records the send time of the next heartbeat round."""
         if self._dropped:
             return
-        starts, now = self._starts_ns, self._state.clock_ns()
-        while starts and now - starts[0] >= self._length_ns:
-            starts.popleft()
-        starts.append(now)
+        send_times, now = self._starts_ns, self._state.clock_ns()
+        while send_times and now - send_times[0] >= self._length_ns:
+            send_times.popleft()
+        send_times.append(now)
         self._latest = number
 
     def answered(self, voter: NodeId, number: int, promise_ns: int) -> None:

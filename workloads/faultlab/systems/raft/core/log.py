@@ -1,13 +1,15 @@
-"""One member's log in memory, and how far it is committed, applied, handed to the disk and synced.
+"""One member's log in memory, and how far it is committed, applied, written and synced.
 
     offset, snapshot.index <= applied <= commit <= last_index
-    synced <= written <= last_index        fdatasynced here; handed out to be; the end
+    synced <= written <= last_index
 
-The log begins behind `offset`: what comes before is compacted (thesis, 5.1), and of it only the last term is
-known. Entries between `offset` and the snapshot's index are a tail kept for followers that lag a little. To
-save memory `offset` may also pass the snapshot (`evict`): the entries between them are then only on the disk.
+`written` is the last entry that the host was given to write, and `synced` the last that it has fdatasynced.
 
-applied may exceed commit only in a cluster that a break rule has broken: see `truncate`.
+The log begins after `offset`. Earlier entries are compacted (thesis, 5.1), and only their last term is known.
+Entries between `offset` and the snapshot's index are a tail kept for followers that lag a little. To save
+memory, `offset` may also pass the snapshot (`evict`); the entries between the two are then only on the disk.
+
+`applied` may exceed `commit` only as the result of a deliberate bug (`break_rule`): see `truncate`.
 """
 
 from bisect import bisect_left, bisect_right
@@ -30,20 +32,21 @@ _kind = attrgetter("kind")
 
 
 def configurations_in(entries: list[Entry]) -> list[tuple[int, Configuration]]:
-    """The configurations among `entries`, each with its index; raises MalformedMessage for a bad one."""
+    """Returns (index, configuration) for each configuration entry; raises MalformedMessage for a
+    bad entry."""
     if not any(map(_kind, entries)):
         return []
-    found = []
+    configurations: list[tuple[int, Configuration]] = []
     for entry in entries:
         if entry.kind == EntryKind.CONFIGURATION:
-            found.append((entry.index, decode_configuration(entry.data)))
+            configurations.append((entry.index, decode_configuration(entry.data)))
         elif entry.kind:
             raise MalformedMessage(f"entry {entry.index} is of unknown kind {entry.kind}; expected 0 or 1")
-    return found
+    return configurations
 
 
 class _Mark:
-    """One batch on its way to the disk: where it ended, and how much of that has not been truncated."""
+    """A batch of entries that the host is writing. `valid_until` is its last entry that was not truncated."""
 
     __slots__ = ("last_index", "last_term", "valid_until")
 
@@ -54,7 +57,7 @@ class _Mark:
 
 
 class RaftLog:
-    """Entries from `offset` + 1 without a gap, terms never falling."""
+    """The entries from `offset` + 1 on, without gaps and with terms that never decrease."""
 
     __slots__ = (
         "_ends",
@@ -73,10 +76,10 @@ class RaftLog:
     )
 
     def __init__(self, snapshot: SnapshotMeta, entries: list[Entry], commit: int) -> None:
-        """Takes over `entries`, all synced, of which some may be older than the snapshot.
+        """Takes ownership of `entries`, which are all synced and may begin before the snapshot's end.
 
-        Entries that contradict the snapshot or end before it are dropped: a crash came between the snapshot's
-        sync and the log's. Raises BadState for a gap, or a log that ends before `commit`.
+        Entries that contradict the snapshot or end before it are dropped: a crash came between the sync of
+        the snapshot and that of the log. Raises BadState for a gap, or for a log that ends before `commit`.
         """
         entries = _check_places(entries, snapshot)
         self.snapshot = self.previous_snapshot = snapshot
@@ -89,6 +92,7 @@ class RaftLog:
                 entries = []
         self._entries = entries
         self._ends = list(accumulate(map(len, map(_data, entries)), initial=0))
+        """Running totals of payload bytes, so that the size of any range of entries is one subtraction."""
         self._marks: deque[_Mark] = deque()
         self.last_index = self.written = self.synced = self.offset + len(entries)
         if commit > self.last_index:
@@ -105,26 +109,30 @@ class RaftLog:
         return self._entries[-1].term if self._entries else self._offset_term
 
     def term(self, index: int) -> int:
-        """The term of the entry at `index`, which is not before `offset`."""
+        """Returns the term of the entry at `index`, which must be at least `offset`."""
         if index > self.offset:
             return self._entries[index - self.offset - 1].term
         assert index == self.offset, f"entry {index} is compacted; the log begins behind {self.offset}"
         return self._offset_term
 
     def matches(self, index: int, term: int) -> bool:
-        """Whether the entry at `index` has this term. Compacted entries are committed, so they match."""
+        """Returns whether the entry at `index` has this term.
+
+        Compacted entries are committed, so they match.
+        """
         return index < self.offset or (index <= self.last_index and self.term(index) == term)
 
     def last_not_after(self, index: int, term: int) -> int:
-        """The highest index not above `index` whose term is not above `term`.
+        """Returns the highest index up to `index` whose term is at most `term`.
 
-        What is compacted is not known: an index before `offset` says that it must lie there.
+        The terms of compacted entries are unknown, so a result below `offset` only means that the answer is
+        among them.
         """
         if index < self.offset:
             return index
-        found = bisect_right(self._entries, term, hi=min(index, self.last_index) - self.offset, key=_term)
-        if found or term >= self._offset_term:
-            return self.offset + found
+        count = bisect_right(self._entries, term, hi=min(index, self.last_index) - self.offset, key=_term)
+        if count or term >= self._offset_term:
+            return self.offset + count
         return max(self.offset - 1, 0)
 
     def bytes_after(self, index: int) -> int:
@@ -133,43 +141,43 @@ class RaftLog:
         return payload + ENTRY_OVERHEAD_BYTES * (self.last_index - index)
 
     def bytes_between(self, after: int, last: int) -> int:
-        """Payload bytes beyond `after` (or `offset`, if that is later) up to `last`."""
-        ends, offset = self._ends, self.offset
-        return ends[last - offset] - ends[max(after - offset, 0)] if last > offset else 0
+        """Returns the payload bytes of the entries after `after` (or `offset`, if later) up to `last`."""
+        totals, offset = self._ends, self.offset
+        return totals[last - offset] - totals[max(after - offset, 0)] if last > offset else 0
 
     def tail_before(self, index: int, share: float) -> int:
         """Returns the index to compact to, keeping `share` of the payload between the snapshot and
         `index`."""
-        ends = self._ends
-        place = min(index, self.last_index) - self.offset
-        covered = ends[place] - ends[min(max(self.snapshot.index - self.offset, 0), place)]
-        return self.offset + bisect_left(ends, ends[place] - share * covered, hi=place)
+        totals = self._ends
+        position = min(index, self.last_index) - self.offset
+        covered = totals[position] - totals[min(max(self.snapshot.index - self.offset, 0), position)]
+        return self.offset + bisect_left(totals, totals[position] - share * covered, hi=position)
 
     def append(self, entries: list[Entry]) -> None:
-        """Adds entries that follow the last one; configurations among them go to `history` besides."""
+        """Adds entries after the last one. The caller must add any configurations among them to `history`."""
         self._entries += entries
-        ends = accumulate(map(len, map(_data, entries)), initial=self._ends.pop())
-        self._ends += ends
+        totals = accumulate(map(len, map(_data, entries)), initial=self._ends.pop())
+        self._ends += totals
         self.last_index += len(entries)
 
     def slice(self, first: int, max_bytes: int) -> list[Entry]:
-        """Entries from `first`, as many as fit into `max_bytes` of payload, one at least."""
-        ends = self._ends
-        place = first - self.offset
-        stop = bisect_right(ends, ends[place - 1] + max_bytes, lo=place) - 1
-        return self._entries[place - 1 : max(stop, place)]
+        """Returns the entries from `first` on that fit into `max_bytes` of payload, but at least one."""
+        totals = self._ends
+        position = first - self.offset
+        stop = bisect_right(totals, totals[position - 1] + max_bytes, lo=position) - 1
+        return self._entries[position - 1 : max(stop, position)]
 
     def range(self, first: int, last: int) -> list[Entry]:
-        """Entries `first` to `last`, both included, as far as they exist."""
+        """Returns the entries from `first` to `last`, both inclusive, as far as they exist."""
         offset = self.offset
         return self._entries[max(first - offset - 1, 0) : max(last - offset, 0)]
 
     def truncate(self, last: int) -> None:
-        """Drops everything beyond `last`; entries that follow must be appended before the next Ready.
+        """Drops all entries after `last`. Their replacements must be appended before the next Ready.
 
-        If they include committed entries, commit falls back to `last`; what was handed out to apply stays
-        applied, and new entries at those indexes are not handed out: this member's state machine is wrong
-        from then on, as it would be in a system without that guard.
+        Only a deliberate bug can drop committed entries. `commit` then falls back to `last`, but `applied`
+        does not, so the new entries at those indexes are never applied. This member's state machine is wrong
+        from then on, as it would be in a real system with that bug.
         """
         del self._entries[last - self.offset :]
         del self._ends[last - self.offset + 1 :]
@@ -177,14 +185,14 @@ class RaftLog:
         self.commit = min(self.commit, last)
         self.written = min(self.written, last)
         self.synced = min(self.synced, last)
-        for mark in self._marks:
-            mark.valid_until = min(mark.valid_until, last)
+        for batch in self._marks:
+            batch.valid_until = min(batch.valid_until, last)
         self.history.truncate(last)
 
     def install(self, meta: SnapshotMeta, *, keep_rest: bool = False) -> None:
-        """A snapshot replaces the log, which contradicts it or ends before it (thesis, 5.3).
+        """Replaces the log with a snapshot, because the log contradicts it or ends before it (thesis, 5.3).
 
-        `keep_rest` (the rule installKeepsLog) leaves what the log held behind the snapshot's index.
+        `keep_rest` is the deliberate bug installKeepsLog: it keeps the entries after the snapshot's index.
         """
         rest = self.range(meta.index + 1, self.last_index) if keep_rest else []
         self._entries = rest
@@ -199,14 +207,16 @@ class RaftLog:
         self.history.extend(configurations_in(rest))
 
     def compact(self, meta: SnapshotMeta, keep_after: int) -> None:
-        """The state up to `meta.index` is in a durable snapshot: drops the entries up to `keep_after`."""
+        """Records the durable snapshot `meta`, and drops the entries up to `keep_after`."""
         self.previous_snapshot, self.snapshot = self.snapshot, meta
         self.history.compact(meta.index)
         self._drop_until(keep_after)
 
     def evict(self, kept_bytes: int, at_most: int) -> None:
-        """Drops the oldest entries from memory until `kept_bytes` are left; only those that are applied and
-        synced, and none beyond `at_most`."""
+        """Drops the oldest entries from memory until `kept_bytes` are left.
+
+        Drops only entries that are applied and synced, and none after `max_index`.
+        """
         if self.bytes_after(self.offset) <= kept_bytes:
             return
         last = min(at_most, self.applied, self.commit, self.synced)
@@ -245,17 +255,18 @@ class RaftLog:
         Batches, not indexes, are matched: an entry that was truncated and written again while the first
         write was being synced counts only with the second.
         """
-        for count, mark in enumerate(self._marks, start=1):
-            if mark.last_index == last_index and mark.last_term == last_term:
+        for count, batch in enumerate(self._marks, start=1):
+            if batch.last_index == last_index and batch.last_term == last_term:
                 for _ in range(count):
                     self._marks.popleft()
-                moved = mark.valid_until > self.synced
-                self.synced = max(self.synced, mark.valid_until)
-                return moved
+                advanced = batch.valid_until > self.synced
+                self.synced = max(self.synced, batch.valid_until)
+                return advanced
         return False
 
 
 def _check_places(entries: list[Entry], snapshot: SnapshotMeta) -> list[Entry]:
+    """Returns `entries` unchanged; raises BadState if there is a gap among them or after the snapshot."""
     if not entries:
         return entries
     first = entries[0].index
@@ -263,15 +274,15 @@ def _check_places(entries: list[Entry], snapshot: SnapshotMeta) -> list[Entry]:
         raise BadState(
             f"the log begins with entry {first} behind a snapshot up to {snapshot.index}; expected no gap"
         )
-    for place, entry in enumerate(entries, start=first):
-        if entry.index != place:
+    for position, entry in enumerate(entries, start=first):
+        if entry.index != position:
             raise BadState(
-                f"entry {entry.index} is at position {place} of the log; expected no gap from {first}"
+                f"entry {entry.index} is at position {position} of the log; expected no gap from {first}"
             )
     return entries
 
 
 def _holds(entries: list[Entry], snapshot: SnapshotMeta) -> bool:
-    """Whether the last entry that the snapshot covers is among these."""
-    place = snapshot.index - entries[0].index
-    return place < len(entries) and entries[place].term == snapshot.term
+    """Returns whether `entries` contain the last entry that the snapshot covers, with the same term."""
+    position = snapshot.index - entries[0].index
+    return position < len(entries) and entries[position].term == snapshot.term

@@ -1,7 +1,7 @@
 """Raft's messages, their wire format, and the durable entries and hard state.
 
-Each message is a MessagePack array `[tag, sender, to, term, ...]`; members exchange lists of them. One
-member's entries, votes, commit index and snapshot survive it as `Entry`, `HardState` and `SnapshotMeta`.
+Each message is a MessagePack array `[tag, sender, to, term, ...]`; members exchange lists of messages.
+`Entry`, `HardState` and `SnapshotMeta` are what a member stores in order to survive a crash.
 """
 
 from enum import IntEnum
@@ -43,7 +43,7 @@ class HardState(msgspec.Struct, frozen=True, array_like=True, gc=False):
     vote: NodeId | None = None
     commit: int = 0
     promise_ns: int = 0
-    """The longest promise to a leader that may still bind (promise.py)."""
+    """The longest promise not to vote that may still be in force (promise.py)."""
 
 
 class SnapshotMeta(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -52,7 +52,7 @@ class SnapshotMeta(msgspec.Struct, frozen=True, array_like=True, gc=False):
     index: Number = 0
     term: Number = 0
     configuration: Configuration = Configuration()
-    """The latest up to `index`."""
+    """The configuration in force at `index`."""
     size: Number = 0
     """Bytes of the snapshot file."""
     checksum: Number = 0
@@ -60,9 +60,10 @@ class SnapshotMeta(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class VoteRequest(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=1):
-    """A candidate asks for a vote in `term`; with `pre_vote`, whether it would get one (thesis, 9.6).
+    """A candidate's request for a vote in `term`. With `pre_vote` it only asks whether it would get one.
 
-    `transfer`: the leader itself has asked for this campaign (thesis, 3.10), so nobody protects it.
+    Pre-votes are described in the thesis, 9.6. `transfer` means that the leader itself asked for this
+    campaign (thesis, 3.10), so voters do not ignore it in order to protect that leader.
     """
 
     sender: NodeId
@@ -75,7 +76,7 @@ class VoteRequest(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=1)
 
 
 class VoteResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=2):
-    """A grant carries the term asked for, a refusal the voter's own."""
+    """The response to a VoteRequest. A grant carries the requested term, and a refusal the voter's term."""
 
     sender: NodeId
     to: NodeId
@@ -99,10 +100,11 @@ class Append(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=3):
 
 
 class AppendResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=4):
-    """Accepted: the sender has persisted the leader's log up to `index`.
+    """The response to an Append.
 
-    Rejected: nothing matches at `index` (the request's `prev_index`); the logs may agree at
-    `hint_index` or below it, where the sender's term is `hint_term`, and certainly not above.
+    If accepted, the sender has synced the leader's log up to `index`. If rejected, the logs do not match at
+    `index`, which is the request's `prev_index`. They can match only at or below `hint_index`, where the
+    sender's entry has the term `hint_term`.
     """
 
     sender: NodeId
@@ -132,7 +134,7 @@ class Heartbeat(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=5):
 
 
 class HeartbeatResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=6):
-    """The sender knew of no later term when the heartbeat with `round` reached it."""
+    """Confirms that the sender knew of no later term when the heartbeat of `round` reached it."""
 
     sender: NodeId
     to: NodeId
@@ -153,7 +155,7 @@ class TimeoutNow(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=7):
 
 
 class InstallSnapshot(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=8):
-    """A part of the leader's snapshot, from byte `offset` on (thesis, figure 5.3)."""
+    """A chunk of the leader's snapshot, from byte `offset` on (thesis, figure 5.3)."""
 
     sender: NodeId
     to: NodeId
@@ -166,8 +168,8 @@ class InstallSnapshot(msgspec.Struct, frozen=True, array_like=True, gc=False, ta
 class SnapshotResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=9):
     """Acknowledges the snapshot at `index` up to byte `offset`, and asks for the rest.
 
-    `rejected`: the part that this answers began elsewhere. A snapshot that is complete and durable is
-    answered by an AppendResponse for its index.
+    `rejected` means that the chunk did not begin at `offset`. A snapshot that is complete and durable is
+    acknowledged by an AppendResponse for its index instead.
     """
 
     sender: NodeId
@@ -216,12 +218,12 @@ _decoder = msgspec.msgpack.Decoder(list[Message])
 
 
 def encode(messages: list[Message]) -> bytes:
-    """The wire form of a batch; framing is the transport's."""
+    """Encodes a batch of messages for the wire. The transport adds the framing."""
     return _encoder.encode(messages)
 
 
 def decode(data: bytes | bytearray | memoryview) -> list[Message]:
-    """The batch that `encode` made; raises MalformedMessage for anything else."""
+    """Decodes a batch of messages; raises MalformedMessage for invalid data."""
     try:
         return _decoder.decode(data)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:

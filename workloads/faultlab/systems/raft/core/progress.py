@@ -1,9 +1,13 @@
 """Tracks one follower's replication progress on the leader, with flow control.
 
-probe: where the logs agree is unknown, so one append at a time, the next after an answer or a nudge.
-replicate: the logs agree, so appends are pipelined up to a bound, `next` running ahead of `match`.
-snapshot: what the follower lacks is compacted, so it gets the snapshot (snapshots.py) and no appends.
-A rejection or a loss leads from replicate back to probe, an acceptance from the others to replicate.
+As in etcd/raft, a follower is in one of three states:
+
+- probe: it is unknown where the logs match. The leader sends one append, and waits for its response or for a
+  heartbeat response before it sends the next.
+- replicate: the logs match. Appends are pipelined up to a limit, and `next` runs ahead of `match`.
+- snapshot: the entries that the follower lacks are compacted, so it gets the snapshot (snapshots.py).
+
+A rejection leads from replicate back to probe. An acknowledgement leads from the other states to replicate.
 """
 
 from collections import deque
@@ -17,7 +21,7 @@ from faultlab.systems.raft.core.snapshots import SnapshotSender
 
 
 class Progress:
-    """One follower as the leader sees it."""
+    """The leader's view of one follower."""
 
     __slots__ = (
         "_in_flight",
@@ -50,15 +54,15 @@ class Progress:
         self.sending: SnapshotSender | None = None
         """The snapshot transfer in progress, if any."""
         self.inquire = False
-        """An append without entries is due, to learn what became of those in flight."""
+        """Whether an append without entries is due, to find out whether the appends in flight were lost."""
         self.nudged = False
-        """Nudged since the last regular heartbeat."""
+        """Whether `retry_if_stalled` has run since the last regular heartbeat."""
         self.round = 0
-        """The latest heartbeat that the follower has answered."""
+        """The latest heartbeat round that the follower has responded to."""
         self.last_contact = now
         """The leader's tick at which the follower was last heard from."""
         self.log_version: int | None = None
-        """Its log format version, once announced."""
+        """The follower's log format version; None until it has announced one."""
         self.caught_up = False
         """Whether a learner's latest catch-up round took less than an election timeout (thesis, 4.2.1)."""
         self._round_began = now
@@ -67,7 +71,7 @@ class Progress:
         self._match_at_nudge = -1
 
     def can_send(self, config: CoreConfig, log: RaftLog) -> bool:
-        """Whether an append with entries may go now."""
+        """Returns whether flow control allows another append with entries."""
         if self.probing:
             return not self.paused and self.sending is None
         in_flight = self._in_flight
@@ -86,12 +90,12 @@ class Progress:
 
     def accepted(self, index: int) -> bool:
         """Records an acknowledgement up to `index`; returns False if it was stale."""
-        news = index > self.match
-        if news:
+        advanced = index > self.match
+        if advanced:
             self.match = index
         if self.sending is not None:
             if self.match < self.sending.meta.index:
-                return news
+                return advanced
             self.sending = None
         in_flight = self._in_flight
         while in_flight and in_flight[0] <= index:
@@ -101,15 +105,16 @@ class Progress:
             self.next = self.match + 1
         elif self.next <= self.match:
             self.next = self.match + 1
-        return news
+        return advanced
 
     def rejected(self, index: int, agree: int) -> bool:
-        """Handles a rejection at `index`; the logs agree at most up to `agree`.
+        """Handles the rejection of an append after `index`; the logs match at most up to `max_match`.
 
         Returns False if the rejection was stale.
         """
         if index <= self.match or self.sending is not None:
-            # Late, or of a follower that lost what it had synced: not asked again before the next nudge.
+            # The rejection is late, or the follower has lost entries that it had synced. Nothing is resent
+            # before the next `retry_if_stalled`.
             return False
         if self.probing:
             if index != self.next - 1:
@@ -149,7 +154,7 @@ class Progress:
             self._round_end = last_index
 
     def is_recent(self, now: int, config: CoreConfig) -> bool:
-        """Whether the follower responded within an election timeout, and gets entries as they come."""
+        """Returns whether the follower is in the state replicate and responded within an election timeout."""
         return not self.probing and now - self.last_contact < config.election_ticks
 
     def snapshot(self, learner: bool = False) -> PeerProgress:

@@ -1,12 +1,12 @@
 """A voter's promise not to vote for a while, on which leader leases rely (lease.py).
 
 Each heartbeat response states how long the member will refuse votes after receiving the heartbeat: its own
-election timeout with leases on, zero with leases off. Members need not agree on it, so settings can change in
-a rolling update.
+election timeout with leases on, zero with leases off. Members need not agree on the duration, so settings can
+change in a rolling update.
 
-A promise outlives its process, so the longest one that may still bind is part of the hard state. It is synced
-before the first response that carries it, and a restarted member does not vote for that long, whatever its
-current settings. After that the stored value drops to the current duration.
+A promise must outlive the process that made it, so the longest one that may still be in force is part of the
+hard state. It is synced before the first response that carries it, and a restarted member does not vote for
+that long, whatever its current settings. After that the stored value drops to the current duration.
 """
 
 from collections.abc import Callable
@@ -20,12 +20,12 @@ class Promise:
     __slots__ = ("_before_until_ns", "_clock_ns", "_until_ns", "length_ns", "longest_ns", "synced")
 
     def __init__(self, config: CoreConfig, kept_ns: int, clock_ns: Callable[[], int]) -> None:
-        """A member starts now; `kept_ns` is the longest that it may have promised before."""
+        """Initialises the promise at start-up. `stored_ns` is the longest promise made before the restart."""
         self._clock_ns = clock_ns
         self.length_ns = config.election_ticks * config.tick_ns if config.lease else 0
         """The duration of new promises; 0 if it makes none."""
         self.longest_ns = max(kept_ns, self.length_ns)
-        """The longest promise that may still bind, kept in the hard state."""
+        """The longest promise that may still be in force, which is kept in the hard state."""
         self.synced = kept_ns >= self.length_ns
         """Whether the hard state on disk covers `length_ns`."""
         self._until_ns = clock_ns() + self.longest_ns if self.longest_ns else 0

@@ -26,16 +26,20 @@ class Quorum:
             halves.append(configuration.outgoing)
         others = configuration.learners if break_rule == "countLearners" else ()
         self._halves = [((*half, *others), majority(len(half))) for half in halves]
+        """The members of each half of the configuration, with the number of them that is a majority."""
         self._half, self._needed = self._halves[0]
 
     def reached(self, value: Callable[[NodeId], int]) -> int:
-        """The highest value that a quorum has reached, given each member's; there must be voters."""
+        """Returns the highest value that a quorum has reached. The configuration must have voters.
+
+        `value` returns a member's value, such as its match index or the latest round that it confirmed.
+        """
         if len(self._halves) == 1:
             return sorted(map(value, self._half))[-self._needed]
         return min([sorted(map(value, members))[-needed] for members, needed in self._halves])
 
     def outcome(self, votes: Mapping[NodeId, bool]) -> Literal["won", "lost", "open"]:
-        """The state of an election, given the votes so far."""
+        """Returns the state of an election, given the votes so far."""
         result: Literal["won", "open"] = "won"
         for members, needed in self._halves:
             granted = sum([votes.get(node, False) for node in members])

@@ -1,20 +1,43 @@
-"""Raft without I/O: messages and ticks in; a `Ready` out (Ongaro and Ousterhout 2014; Ongaro's thesis).
+"""The Raft algorithm as a state machine without I/O, in the manner of etcd/raft.
 
-The host's loop, in the manner of etcd/raft:
+"Paper" in this package is Ongaro and Ousterhout, In Search of an Understandable Consensus Algorithm (2014).
+"Thesis" is Ongaro, Consensus: Bridging Theory and Practice (2014).
 
-    raft.step(message) | raft.tick() | raft.propose(payloads) | raft.read_index(context)
-    while raft.has_ready():
-        ready = raft.ready()       # see Ready for what the host owes it
-        ...
-        raft.persisted(index, term)   # once synced
+The contract with the host
+--------------------------
+The host owns the network, the disk, the timer and the replicated state machine. It must:
 
-The core never blocks, reads no clock but the one it was given (and that only for leases), and draws from the
-generator it was given, so the same calls in the same order give the same Readys. It is not thread-safe.
-Messages may be lost, repeated and reordered. Batching is up to the host: everything between two calls of
-`ready` goes out as one append per follower, one read round, one write.
+- call `tick` at a fixed interval, and `step` with every message from a peer;
+- call `ready` while `has_ready`, and do the work in each `Ready`: write the entries, send the messages and
+  apply the committed entries, in the order that `Ready` documents;
+- send `Ready.after_persist` only once the writes are synced, and then call `persisted`;
+- make all calls from one thread.
 
-A host may also call `propose_configuration` (thesis, 4), `transfer` (3.10), `compact` (5.1), and
-`leader_gone` when it knows that the leader's process has exited.
+In return the core never blocks, and tolerates lost, duplicated and reordered messages. It is deterministic:
+it uses only the random generator and the clock that it was given, so the same calls yield the same Readys.
+Batching is up to the host: all work between two calls of `ready` becomes one append per follower, one read
+round and one write.
+
+The path of a message
+---------------------
+1. `step` compares the message's term with this member's. A later term normally makes the member a follower;
+   a message of an earlier term is refused (roles.py).
+2. `_dispatch` passes the message on: a leader's appends and heartbeats to follower.py, the responses to
+   replication.py, votes to election.py, and snapshot chunks to snapshots.py.
+3. The handler updates the log (log.py), and puts its responses into the outbox (state.py).
+4. `ready` lets a leader add the appends that its followers need, and hands the outbox to the host.
+
+The path of a tick
+------------------
+1. A leader steps down if no majority has responded for an election timeout. Otherwise it sends heartbeats
+   every `heartbeat_ticks` (replication.py).
+2. Any other member advances its election timer, and campaigns when the timer expires (election.py).
+
+Deliberate bugs
+---------------
+Every branch on `config.break_rule` is a deliberate bug for teaching. It switches off one of Raft's rules, so
+that a lesson or simulation can show what goes wrong without it (../rules.py). `break_rule` is normally None:
+skip these branches to read the correct algorithm.
 """
 
 import random
@@ -48,7 +71,37 @@ from faultlab.systems.raft.errors import BadState, MalformedMessage, NotLeader
 
 
 class Raft:
-    """One member's protocol state."""
+    """One member of a Raft cluster.
+
+    Clients' requests enter through `propose` and `read_index`. A host may also change the membership
+    (`propose_configuration`), transfer the leadership (`transfer_leadership`) and `compact` the log.
+
+    This complete host runs a cluster of one member, and skips the disk:
+
+        >>> import random, time
+        >>> config = CoreConfig(id="a", election_ticks=10, heartbeat_ticks=1)
+        >>> initial = SnapshotMeta(configuration=Configuration(voters=("a",)))
+        >>> raft = Raft(config, HardState(), initial, [], random.Random(1), time.monotonic_ns)
+        >>> def process_readys():
+        ...     while raft.has_ready():
+        ...         ready = raft.ready()
+        ...         # A real host sends ready.messages here, and syncs ready.entries and ready.hard_state.
+        ...         if ready.entries:
+        ...             raft.persisted(ready.entries[-1].index, ready.entries[-1].term)
+        ...         for message in ready.after_persist:
+        ...             raft.step(message)  # Here, every message is for this member.
+        ...         for entry in ready.committed:
+        ...             print("apply", entry.index, entry.data)
+        >>> while raft.role != "leader":
+        ...     raft.tick()
+        ...     process_readys()
+        apply 1 b''
+        >>> index, term = raft.propose([b"x = 1"])
+        >>> process_readys()
+        apply 2 b'x = 1'
+
+    Entry 1 is the no-op that every new leader appends.
+    """
 
     __slots__ = ("_handed", "_incoming", "_log", "_roles", "_state")
 
@@ -63,11 +116,13 @@ class Raft:
     ) -> None:
         """Starts or restarts a member from its durable state, as a follower without a leader.
 
-        `snapshot` is the latest durable one; a member that has taken none has the one of index 0, with the
-        configuration it starts in (empty when it waits to be added). `entries` go on behind it, or begin
-        earlier (kept, not copied, unless they do). The first Readys hand out what is committed behind the
-        snapshot again: the host's state is the snapshot's. `clock_ns` is monotonic. Raises BadState when the
-        parts contradict each other.
+        `snapshot` is the latest durable snapshot. A member without one passes a snapshot of index 0 with its
+        initial configuration, which is empty if the member waits to be added. `entries` must continue the
+        snapshot without a gap, and may begin before its end. The core may keep that list without copying it.
+        `clock_ns` is a monotonic clock.
+
+        The host's state machine starts from the snapshot, so the first Readys return the committed entries
+        after the snapshot again. Raises BadState if the arguments contradict each other.
         """
         self._log = RaftLog(snapshot, entries, hard_state.commit)
         if self._log.last_term > max(hard_state.term, snapshot.term):
@@ -75,24 +130,26 @@ class Raft:
                 f"the log ends with term {self._log.last_term} but the hard state knows only term"
                 f" {hard_state.term}; expected it synced before any entry of that term"
             )
-        started = hard_state
+        initial_state = hard_state
         if snapshot.term > hard_state.term:
             # A crash came between the snapshot's sync and the hard state's: no vote was given in that term.
-            started = HardState(snapshot.term, None, hard_state.commit, hard_state.promise_ns)
-        self._state = State(config, started, self._log, clock_ns)
+            initial_state = HardState(snapshot.term, None, hard_state.commit, hard_state.promise_ns)
+        self._state = State(config, initial_state, self._log, clock_ns)
         self._roles = Roles(self._state, rng)
         self._incoming = SnapshotReceiver(self._state)
         self._handed = HardState(hard_state.term, hard_state.vote, self._log.commit, hard_state.promise_ns)
+        """The hard state that the host has, either from the start or from the latest Ready."""
 
     def tick(self) -> None:
         """Advances time by one tick."""
         self._roles.tick()
 
     def step(self, message: Message) -> None:
-        """Takes in a message; raises MalformedMessage if it is not for this member, or no member sends it.
+        """Handles a message from a peer.
 
         The sender need not be in this member's configuration, which may be out of date (thesis, 4.1). Raises
-        BadState, after which the member must end, where a leader contradicts what is committed here.
+        MalformedMessage if the message is misaddressed or invalid. Raises BadState if a leader contradicts a
+        committed entry; the member must then exit.
         """
         state = self._state
         if message.to != state.id or (message.sender == state.id and type(message) is not VoteResponse):
@@ -106,6 +163,7 @@ class Raft:
             self._roles.answer_earlier_term(message)
             return
         self._dispatch(message)
+        # The message may have appended or truncated a configuration entry.
         if self._log.history.latest is not state.configuration:
             state.configured()
         leadership = self._roles.leadership
@@ -113,11 +171,13 @@ class Raft:
             self._roles.end_leadership_if_over()
 
     def propose(self, payloads: list[bytes]) -> tuple[int, int]:
-        """Appends one entry a payload (none of them empty) and returns (first index, term).
+        """Appends one entry for each payload, and returns (index of the first entry, term).
 
-        A payload is chosen once the entry `committed` at its index has this term, and lost once
-        another has it. Raises NotLeader, or Busy over max_uncommitted_bytes and while the leadership is
-        being handed over; then nothing happened.
+        A payload has taken effect once the entry in `Ready.committed` at its index has this term. It is lost
+        if that entry has another term. Payloads must not be empty.
+
+        Raises NotLeader, or Busy if `max_uncommitted_bytes` is exceeded or a leadership transfer is in
+        progress. Nothing is appended in these cases.
         """
         leadership = self._roles.must_lead()
         if not payloads or not all(payloads):
@@ -125,14 +185,14 @@ class Raft:
         return leadership.propose(payloads), self._state.term
 
     def propose_configuration(self, target: Configuration) -> tuple[int, int]:
-        """Begins to change the members to `target`, and returns (index, term) of the first entry of it.
+        """Starts a membership change to `target`, and returns (index, term) of the change's first entry.
 
-        `target.outgoing` is empty: where the voters differ, the core goes through joint consensus by itself
-        (thesis, 4.3), and a second entry ends it. What only adds, removes or moves learners, or changes
-        addresses, takes one entry. The change is over when `configuration` is not joint and its entry,
-        `configuration_index`, is committed. Raises NotLeader, or Busy while a change is under way or the
-        leadership is being handed over, or ValueError for a configuration that cannot be; then nothing
-        happened.
+        `target.outgoing` must be empty. If the voters change, the core goes through joint consensus by itself
+        (thesis, 4.3), which takes a second entry. A change of only learners or addresses takes one entry. The
+        change is complete when `configuration` is not joint and `configuration_index` is committed.
+
+        Raises NotLeader, Busy during another change or a leadership transfer, or ValueError for an invalid
+        configuration. Nothing is appended in these cases.
         """
         leadership = self._roles.must_lead()
         if target.outgoing:
@@ -143,21 +203,23 @@ class Raft:
         return leadership.propose_configuration(target), self._state.term
 
     def transfer(self, to: NodeId) -> None:
-        """Hands the leadership over to another voter (thesis, 3.10); LeadershipTransfer events tell of it.
+        """Starts to transfer the leadership to another voter (thesis, 3.10).
 
-        Until it is over or given up, after an election timeout, proposals raise Busy. Asking again for the
-        same member changes nothing. Raises NotLeader, UnsuitableTarget, or Busy while another is to take
-        over.
+        Proposals raise Busy until the transfer succeeds, or is aborted after an election timeout.
+        LeadershipTransfer events report its start and an abort. Repeating the call for the same member has no
+        effect. Raises NotLeader, UnsuitableTarget, or Busy during a transfer to another member.
         """
         self._roles.must_lead().transfer(to)
 
     def read_index(self, context: int) -> None:
-        """Asks for an index at which a read is linearizable (thesis, 6.4); `context` comes back with it.
+        """Requests the index at which a read is linearizable (ReadIndex; thesis, 6.4).
 
-        The answer is in a later Ready's `read_states` or `lost_reads`. A follower, or learner, asks its
-        leader. Raises NotLeader when no leader is known, or Busy when max_waiting_reads wait; then nothing
-        happened. A leader cut off answers neither until it steps down, so give each read a deadline. Reads
-        asked for before the leader has committed an entry of its own term wait for that.
+        A later Ready returns `context` in `read_states`, together with the index, or in `lost_reads`. A
+        follower or learner asks its leader. A new leader delays reads until it has committed an entry of its
+        own term. An isolated leader returns nothing until it steps down, so give each read a deadline.
+
+        Raises NotLeader if no leader is known, or Busy if `max_waiting_reads` reads are waiting. The read is
+        not queued in these cases.
         """
         state = self._state
         if self._roles.leadership is not None:
@@ -171,48 +233,53 @@ class Raft:
 
     @property
     def transferring(self) -> bool:
-        """Whether this leader is handing over, so that proposals raise Busy for a moment."""
+        """Whether this leader is transferring its leadership, so that proposals raise Busy for now."""
         leadership = self._roles.leadership
         return leadership is not None and leadership.transferring()
 
     def lease_valid(self) -> bool:
-        """Whether this member leads and no other leader can have been elected yet (lease.py)."""
+        """Returns whether this member leads and no other leader can have been elected yet (lease.py)."""
         leadership = self._roles.leadership
         return leadership is not None and leadership.lease_valid
 
     def leader_gone(self) -> None:
-        """The host saw the end of the leader's process (its connection was closed): campaigns soon.
+        """Campaigns early, because the leader's connection closed and its process has probably exited.
 
-        Should that be wrong, nothing is lost: the campaign begins with a pre-vote, which members that still
-        hear the leader refuse. Without pre-vote, and with leases, which rest on waiting, it does nothing.
+        A false alarm is harmless: the campaign begins with a pre-vote, which members that still hear the
+        leader refuse. Does nothing without pre-vote, or with leases, whose safety depends on waiting.
         """
         self._roles.leader_gone()
 
     def hurry(self) -> None:
-        """Campaigns within a few ticks; for a host that knows there has been no leader yet."""
+        """Campaigns within a few ticks if the term is still 0, so that a new cluster gets a
+        leader quickly."""
         if self._state.term == 0:
             self._roles.election.hurry()
 
     def compact(self, meta: SnapshotMeta, keep_after_index: int) -> None:
-        """The host has a durable snapshot: forgets entries up to `keep_after_index`, at most `meta.index`.
+        """Records a durable snapshot, and drops the entries up to `keep_after_index` (at most `meta.index`).
 
-        Keeps more while a follower is being sent a snapshot and needs what follows it. Raises ValueError for
-        a snapshot of what this core has not handed out to apply; one older than the latest is ignored.
+        Keeps the entries that a follower needs after the snapshot that it is receiving. Ignores a snapshot
+        that is not newer than the latest. Raises ValueError if the snapshot covers entries that no Ready has
+        returned for applying.
         """
         if meta.index > self._log.applied:
             raise ValueError(
                 f"a snapshot up to {meta.index}, but entries up to {self._log.applied} were applied"
             )
         if not self._log.snapshot.index < meta.index <= self._log.commit:
-            return  # The latter only where a break rule had committed entries replaced.
+            return  # It can exceed the commit index only if a broken rule replaced committed entries.
         keep_after = min(keep_after_index, meta.index)
         if self._roles.leadership is not None:
             keep_after = self._roles.leadership.compactable(keep_after)
         self._log.compact(meta, keep_after)
 
     def evict(self, kept_bytes: int) -> None:
-        """Frees the memory of applied entries beyond the last `kept_bytes`; a leader keeps what any follower
-        lacks. The host must take a snapshot whenever `needs_snapshot`."""
+        """Frees the memory of old applied entries, until the log in memory takes only `kept_bytes`.
+
+        A leader keeps every entry that a follower lacks. A host that evicts must take a snapshot whenever
+        `needs_snapshot` is true.
+        """
         leadership = self._roles.leadership
         self._log.evict(kept_bytes, self.last_index if leadership is None else leadership.matched_by_all)
 
@@ -228,15 +295,15 @@ class Raft:
         return self._log.tail_before(index, share)
 
     def configuration_at(self, index: int) -> Configuration:
-        """The configuration that belongs into a snapshot up to `index`, which is applied."""
+        """Returns the configuration to store in a snapshot up to the applied entry `index`."""
         history = self._log.history
-        # What snapshotWithoutConfiguration leaves out: the changes since the snapshot before.
+        # This deliberate bug omits the membership changes since the previous snapshot.
         if self._state.config.break_rule == "snapshotWithoutConfiguration":
             return history.base
         return history.at(index)
 
     def has_ready(self) -> bool:
-        """Whether `ready` would return any work."""
+        """Returns whether `ready` would return any work."""
         state, log, roles = self._state, self._log, self._roles
         return bool(
             state.messages
@@ -256,21 +323,21 @@ class Raft:
         )
 
     def ready(self) -> Ready:
-        """Everything to be done since the last call. Never the same work twice."""
-        state, log, handed = self._state, self._log, self._handed
+        """Returns the work that has accumulated since the last call. No work is returned twice."""
+        state, log, previous = self._state, self._log, self._handed
         (self._roles.leadership or self._roles.asking).flush()
         entries = log.take_unwritten()
         hard_state = None
         promise_ns = state.promise.longest_ns
-        has_promised = (
-            handed.term != state.term or handed.vote != state.vote or handed.promise_ns != promise_ns
+        must_sync_hard_state = (
+            previous.term != state.term or previous.vote != state.vote or previous.promise_ns != promise_ns
         )
-        if has_promised or handed.commit != log.commit:
+        if must_sync_hard_state or previous.commit != log.commit:
             hard_state = self._handed = HardState(state.term, state.vote, log.commit, promise_ns)
         ready = Ready(
             hard_state=hard_state,
             entries=entries,
-            must_sync=has_promised or bool(entries or state.received),
+            must_sync=must_sync_hard_state or bool(entries or state.received),
             committed=log.take_committed(state.config.max_committed_per_ready),
             messages=state.messages,
             after_persist=state.after_persist,
@@ -285,12 +352,13 @@ class Raft:
         return ready
 
     def persisted(self, last_index: int, last_term: int) -> None:
-        """The host has synced all Readys up to the one whose last entry has this index and term.
+        """Records that the host has synced all Readys up to the one whose last entry has this index and term.
 
-        A leader counts itself towards a majority only from here on. Calls come in the order of the
-        Readys; one may cover several. A pair that no outstanding Ready ends with is ignored.
+        A leader counts its own copy of an entry towards the majority only after this call. Calls must follow
+        the order of the Readys, and one call may cover several. A pair that ends no outstanding Ready is
+        ignored.
         """
-        self._state.promise.synced = True  # It was in the first Ready.
+        self._state.promise.synced = True  # The first Ready's hard state contained the promise.
         leadership = self._roles.leadership
         if self._log.mark_synced(last_index, last_term) and leadership is not None:
             leadership.count()
@@ -318,17 +386,18 @@ class Raft:
 
     @property
     def votes(self) -> Mapping[NodeId, bool]:
-        """The answers that this member has counted in its latest campaign."""
+        """The votes that this member has received in its latest campaign: True if granted, False
+        if refused."""
         return self._roles.election.votes
 
     @property
     def election_timer(self) -> tuple[int, int]:
-        """The ticks that have passed, and the number at which a member that does not lead campaigns."""
+        """The election timer, in ticks: (elapsed, timeout). A non-leader campaigns at the timeout."""
         return self._roles.election.elapsed, self._roles.election.timeout
 
     @property
     def ignores_campaigns(self) -> bool:
-        """Whether it would not answer a candidate of a later term, because its leader is alive."""
+        """Whether this member ignores candidates of a later term, because its leader is alive."""
         return self._roles.election.ignores_campaigns()
 
     @property
@@ -348,12 +417,12 @@ class Raft:
 
     @property
     def last_index(self) -> int:
-        """The end of this member's log, synced or not; 0 if empty."""
+        """The index of the last entry in this member's log, synced or not; 0 if there is none."""
         return self._log.last_index
 
     @property
     def synced_index(self) -> int:
-        """The end of what is on this member's disk."""
+        """The index of the last entry that is synced to this member's disk."""
         return self._log.synced
 
     @property
@@ -368,7 +437,10 @@ class Raft:
 
     @property
     def restoring_follower(self) -> bool:
-        """Whether this leader is sending a snapshot; two newer ones would restart the transfer."""
+        """Whether this leader is bringing a follower up to date from a snapshot.
+
+        Taking two newer snapshots meanwhile would restart the transfer.
+        """
         leadership = self._roles.leadership
         return leadership is not None and leadership.restoring_follower
 
@@ -379,7 +451,7 @@ class Raft:
 
     @property
     def configuration_index(self) -> int:
-        """The index of its entry, or of the snapshot that held it when this member started."""
+        """The index of the entry that contains `configuration`, or of the snapshot that it came from."""
         return self._log.history.latest_index
 
     @property
@@ -390,8 +462,10 @@ class Raft:
 
     @property
     def following(self) -> frozenset[NodeId]:
-        """The other members that responded within an election timeout and that get entries as they come;
-        empty unless it leads."""
+        """The members that responded within an election timeout and receive entries as they are appended.
+
+        Empty unless this member leads.
+        """
         leadership = self._roles.leadership
         return frozenset() if leadership is None else leadership.following
 
@@ -433,6 +507,7 @@ class Raft:
             self._dispatch_rare(message)
 
     def _dispatch_rare(self, message: Message) -> None:
+        """Handles the message types of elections, snapshots, follower reads and leadership transfers."""
         match message:
             case InstallSnapshot():
                 if self._roles.accepts_leader(message.sender):

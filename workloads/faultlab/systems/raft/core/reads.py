@@ -1,9 +1,9 @@
-"""ReadIndex: which reads wait for which confirmation (thesis, 6.4).
+"""ReadIndex: batches reads into rounds that confirm the leadership (thesis, 6.4).
 
-A read is linearizable at commit index c if, after it was asked for, the leader that had committed c was
-still the leader. So reads gather; a round takes all that wait and asks: a leader its voters, by a heartbeat
-whose answers confirm it, a follower its leader, by a ReadIndexRequest. One round is under way at a time:
-under load each serves all the reads that came during the one before.
+A read is linearizable at commit index c if the leader that committed c was still the leader after the read
+arrived. Reads are queued, and a round confirms all queued reads at once. A leader confirms them with a
+heartbeat to its voters, and a follower with a ReadIndexRequest to its leader. Only one round is in flight at
+a time, so under load each round serves all the reads that arrived during the previous one.
 """
 
 import random
@@ -22,7 +22,7 @@ _FIRST_NUMBER_BITS = 61
 
 
 class ReadRounds(Generic[_Read]):
-    """The reads that wait for the next round, and those of the one that is under way."""
+    """The reads that wait for the next round, and the reads of the round in flight."""
 
     __slots__ = ("_asked", "_limit", "_waiting", "can_start", "index", "number", "under_way")
 
@@ -30,11 +30,11 @@ class ReadRounds(Generic[_Read]):
         self.number = 0
         """The number of the latest round."""
         self.index = 0
-        """The commit index when it began."""
+        """The commit index when the latest round began."""
         self.under_way = False
         """Whether a round waits for its confirmation."""
         self.can_start = False
-        """Whether reads wait and no round is under way."""
+        """Whether reads are queued and no round is in flight."""
         self._limit = limit
         self._waiting: list[_Read] = []
         self._asked: list[_Read] = []
@@ -57,9 +57,9 @@ class ReadRounds(Generic[_Read]):
         """Confirms all rounds up to `number`, and returns their reads."""
         if number < self.number or not self._asked:
             return []
-        answered, self._asked = self._asked, []
+        confirmed, self._asked = self._asked, []
         self.under_way, self.can_start = False, bool(self._waiting)
-        return answered
+        return confirmed
 
     def abandon(self) -> list[_Read]:
         """Abandons the pending reads, and returns them."""
@@ -70,9 +70,9 @@ class ReadRounds(Generic[_Read]):
 
 
 class FollowerReads:
-    """The reads of a member that does not lead: it asks its leader for an index (thesis, 6.4).
+    """Handles the reads of a member that does not lead, by asking its leader for an index (thesis, 6.4).
 
-    A lost request or answer is made good by asking again, with the same number, after a heartbeat interval.
+    If no response arrives within a heartbeat interval, the request is repeated with the same number.
     """
 
     __slots__ = ("_next_number", "_rounds", "_state", "_ticks")
@@ -90,18 +90,18 @@ class FollowerReads:
         self._rounds.ask(context)
 
     def has_work(self) -> bool:
-        """Whether `flush` would send a request."""
+        """Returns whether `flush` would send a request."""
         return self._rounds.can_start
 
     def flush(self) -> None:
-        """Asks for all reads that wait, unless a request is under way."""
+        """Sends one request for all queued reads, unless a request is already in flight."""
         if self._rounds.can_start:
             self._next_number += 1
             self._rounds.start(self._next_number, 0)
             self._request()
 
     def tick(self) -> None:
-        """One tick; asks again for what was not answered in time."""
+        """Advances one tick, and repeats a request that has had no response for a heartbeat interval."""
         if self._rounds.under_way:
             self._ticks += 1
             if self._ticks >= self._state.config.heartbeat_ticks:
@@ -126,9 +126,9 @@ class FollowerReads:
 
 def answer(state: State, reads: list[Asker], index: int) -> None:
     """Notifies each requester that its read is linearizable at `index`."""
-    for asker in reads:
-        if isinstance(asker, int):
-            state.read_states.append((asker, index))
+    for requester in reads:
+        if isinstance(requester, int):
+            state.read_states.append((requester, index))
         else:
-            node, number = asker
+            node, number = requester
             state.messages.append(ReadIndexResponse(state.id, node, state.term, number, index))

@@ -1,4 +1,4 @@
-"""The core's output to its host: the work of one turn, and events for observers."""
+"""The core's output to its host: a batch of work, and events for observers."""
 
 from typing import Literal, TypeAlias
 
@@ -40,12 +40,16 @@ class CoreEvent(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """LeaderKnown, LeaderElected: the leader. LeaderLost: the former leader. LeadershipTransfer: the
     successor. SnapshotRefused: the sender."""
     index: int | None = None
-    """ConfigurationChanged, SnapshotInstalled, SnapshotRefused: its index. InvariantViolated: the first
-    concerned, if any."""
+    """ConfigurationChanged, SnapshotInstalled, SnapshotRefused: the index of the entry or snapshot.
+
+    InvariantViolated: the first affected entry, if any.
+    """
     detail: str | None = None
-    """ElectionStarted: `preVote`, `vote` or `transfer`. LeaderLost, InvariantViolated: which, and where.
-    SnapshotRefused: why.
-    LeadershipTransfer: `begun` or `given up`. ConfigurationChanged: the members."""
+    """ElectionStarted: `preVote`, `vote` or `transfer`.
+
+    LeaderLost, SnapshotRefused: the reason. InvariantViolated: the invariant and the evidence.
+    LeadershipTransfer: `begun` or `given up`. ConfigurationChanged: the members.
+    """
     ticks: int | None = None
     """LeaderLost: the number of ticks without contact."""
     configuration: Configuration | None = None
@@ -53,11 +57,12 @@ class CoreEvent(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class SnapshotChunkRequest(msgspec.Struct, frozen=True, gc=False):
-    """A leader's host is to read `length` bytes at `offset` of the snapshot `meta` and send them to `to`.
+    """Asks the leader's host to read `length` bytes at `offset` of the snapshot `meta` and send them to `to`.
 
-    It may do so whenever it likes, or never (the snapshot is gone): the core asks again when no answer comes,
-    for the then latest snapshot if `meta` is neither that nor the one before it. A transfer begins with
-    offset 0: the file should be verified before that part goes, as the follower can tell only at the end.
+    The host may do so at any time, or never if the snapshot is gone. Without a response the core asks again,
+    and switches to the latest snapshot if `meta` is no longer one of the latest two. A transfer begins at
+    offset 0. The host should verify the file before it sends that chunk, because the follower detects damage
+    only at the end.
     """
 
     sender: NodeId
@@ -73,7 +78,10 @@ class SnapshotChunkRequest(msgspec.Struct, frozen=True, gc=False):
 
 
 class ReceivedChunk(msgspec.Struct, frozen=True, gc=False):
-    """A part of an incoming snapshot. Parts come in order and without gaps; `offset` 0 begins a new file."""
+    """A chunk of an incoming snapshot.
+
+    Chunks come in order and without gaps; `offset` 0 begins a new file.
+    """
 
     meta: SnapshotMeta
     offset: int
@@ -81,35 +89,35 @@ class ReceivedChunk(msgspec.Struct, frozen=True, gc=False):
 
 
 class Ready(msgspec.Struct, kw_only=True, gc=False):
-    """The work of one turn. Do each Ready's parts in this order, and Readys in the order they came.
+    """A batch of work for the host. Process Readys in the order in which they came, each in these steps:
 
-    Several may be under way at once: a later one's `messages` may go while an earlier one's entries
-    are still being synced. What must hold:
+    1. Write `received` to the incoming snapshot file, in order.
+    2. If `snapshot` is set, the incoming file is complete and the received bytes match their checksum. Make
+       the file durable (fsync, rename, fsync the directory). Replace the log on disk with an empty one that
+       begins after the snapshot's index, because the old log contradicts the snapshot or ends before it. Then
+       load the state machine from the file; `committed` continues after its index. If the file does not match
+       `snapshot` after all, the member must exit.
+    3. Append `entries`, and then `hard_state`, to one log on disk.
+    4. Send `messages`, and the chunks that `chunks` asks for. Neither has to wait for the disk.
+    5. Send `after_persist` only once this Ready and all earlier ones are on disk: `received` written, and
+       `snapshot`, `entries` and `hard_state` synced (fdatasync). A Ready without any of these waits only for
+       the earlier ones. Pass a message for this member itself (a sole voter's own vote) to `Raft.step`. If
+       anything was synced, call `Raft.persisted` with the last entry that was synced.
+    6. Apply `committed`. A majority has these entries, so this need not wait for the disk either. A host that
+       waits for the sync of the same Ready applies only entries that it has stored itself.
 
-    - `received` is written to the incoming snapshot file, in order.
-    - `snapshot`: the incoming file is complete, and what came is what `meta` says. Make it durable (fsync,
-      rename, fsync the directory), and let the log on disk begin anew behind its index, with nothing before
-      or after: what it held contradicts the snapshot or ends before it. Then load the state machine from it;
-      `committed` goes on behind its index. A file that is not what `meta` says cannot be sent back: end the
-      member.
-    - `entries`, then `hard_state`, go to one log on disk, in the order of the Readys.
-    - `messages` may go at once, and so may what answers `chunks`.
-    - `after_persist` goes only when `received` (written), `snapshot`, `entries` and `hard_state` of this
-      Ready and all before it are synced (fdatasync); a Ready without any of them waits only for those before
-      it. Then, if anything was synced, call `Raft.persisted` with the last entry of the last Ready synced
-      that had any. What is addressed to this member itself (a sole voter's own vote) goes to `Raft.step`.
-    - `committed` may be applied at once: a majority has them. This member itself may not have synced
-      them yet; a host that applies them after syncing the same Ready applies only what it has.
+    Several Readys may be in progress at once: a later one's `messages` may be sent while an earlier one's
+    entries are still being synced.
     """
 
     hard_state: HardState | None = None
-    """Set when it differs from the last one handed out."""
+    """The new hard state; None if it has not changed since the previous Ready."""
     entries: list[Entry]
-    """To append; where the first one's index was appended before, that and all after it are replaced."""
+    """The entries to append. If the first one's index exists already, they replace the log from there on."""
     must_sync: bool = False
-    """False when only the commit index moved (or nothing): then writing it may wait for the next sync."""
+    """False if at most the commit index changed. Writing it may then wait for the next sync."""
     committed: list[Entry]
-    """To apply, in order from the snapshot's index on, each once in the life of this core."""
+    """The entries to apply, in order. Each entry after the snapshot appears once in the life of this core."""
     messages: list[Message]
     after_persist: list[Message]
     chunks: list[SnapshotChunkRequest]

@@ -1,9 +1,9 @@
 """The leader's replication: sends the log, tracks followers' progress, and checks the quorum.
 
 Paper, 5.3 and 5.4.2; thesis, 4 (membership), 6.2 (check-quorum), 6.4 (reads) and 10.2 (pipelining, writing in
-parallel with the followers). Appends are made in `flush`, once a Ready, so everything proposed in one turn of
-the host shares one message per follower. Followers learn the commit index with the next append or heartbeat;
-no message is sent for that alone.
+parallel with the followers). Appends are built in `flush`, once per Ready, so all proposals since the
+previous Ready share one message per follower. Followers learn the commit index with the next append or
+heartbeat; no message is sent for that alone.
 """
 
 import contextlib
@@ -69,12 +69,13 @@ class Leadership:
     )
 
     def __init__(self, state: State) -> None:
-        """Begins with a no-op: entries of earlier terms commit only under one of this term (5.4.2)."""
+        """Starts the term with a no-op, because older entries commit only with an entry of this
+        term (5.4.2)."""
         self._state = state
         self._log = log = state.log
         self.peers: dict[NodeId, Progress] = {}
         self.removed = False
-        """This member has no vote in the latest configuration."""
+        """Whether this member has no vote in the latest configuration."""
         self._reads: ReadRounds[reads.Asker] = ReadRounds(state.config.max_waiting_reads)
         self._lease = Lease(state)
         self._transfer = Transfer(state)
@@ -88,9 +89,10 @@ class Leadership:
         log.append([Entry(log.last_index + 1, state.term, b"")])
 
     def configured(self, following: int) -> None:
-        """Sends to the members of the state's configuration from now on, and counts its voters.
+        """Replicates to the members of the current configuration from now on, and counts only its voters.
 
-        A new member gets entry `following` first: one that is there, so that something is sent.
+        Replication to a new member starts at `next_index`. That entry must exist by the next `flush`, so that
+        an append is sent.
         """
         members = self._state.configuration.members
         self.peers = {
@@ -128,21 +130,27 @@ class Leadership:
         return True
 
     def propose(self, payloads: list[bytes]) -> int:
-        """Appends an entry for each and returns the first's index; Busy over max_uncommitted_bytes."""
+        """Appends an entry for each payload, and returns the first entry's index.
+
+        Raises Busy during a leadership transfer, or if `max_uncommitted_bytes` would be exceeded.
+        """
         self._transfer.check()
         log, term = self._log, self._state.term
-        waiting = log.bytes_after(log.commit)
+        uncommitted_bytes = log.bytes_after(log.commit)
         limit = self._state.config.max_uncommitted_bytes
-        more = sum(map(len, payloads)) + ENTRY_OVERHEAD_BYTES * len(payloads)
-        if waiting and waiting + more > limit:
-            raise Busy(f"{waiting} of at most {limit} bytes wait to be committed; try again later")
+        new_bytes = sum(map(len, payloads)) + ENTRY_OVERHEAD_BYTES * len(payloads)
+        if uncommitted_bytes and uncommitted_bytes + new_bytes > limit:
+            raise Busy(f"{uncommitted_bytes} of at most {limit} bytes wait to be committed; try again later")
         first = log.last_index + 1
         log.append([Entry(index, term, data) for index, data in enumerate(payloads, first)])
         self._dirty = True
         return first
 
     def propose_configuration(self, target: Configuration) -> int:
-        """Appends the first step towards `target` and returns its index; Busy while one is under way."""
+        """Appends the first configuration on the way to `target`, and returns its index.
+
+        Raises Busy during another membership change or a leadership transfer.
+        """
         self._transfer.check()
         current = self._state.configuration
         if self._state.config.break_rule != "changeWhilePending" and (
@@ -152,7 +160,7 @@ class Leadership:
         return self._append_configuration(current.toward(target))
 
     def transfer(self, to: NodeId) -> None:
-        """Begins to hand over."""
+        """Starts to transfer the leadership to the voter `to`."""
         self._transfer.begin(to, self._now)
         self._dirty = True
 
@@ -162,15 +170,15 @@ class Leadership:
 
     def abandon_reads(self) -> list[int]:
         """Abandons the pending reads on stepping down, and returns the local ones' contexts."""
-        return [asker for asker in self._reads.abandon() if isinstance(asker, int)]
+        return [requester for requester in self._reads.abandon() if isinstance(requester, int)]
 
     def transferring(self) -> bool:
-        """Whether a hand-over is under way."""
+        """Returns whether a leadership transfer is in progress."""
         return self._transfer.to is not None
 
     @property
     def lease_valid(self) -> bool:
-        """Whether reads need no round at the moment."""
+        """Whether reads can currently be served without a heartbeat round."""
         return self._lease.valid and self._leads_in_its_own_right()
 
     @property
@@ -221,8 +229,8 @@ class Leadership:
                 f"{response.sender} answers for entry {response.index}, and the log ends at {log.last_index}"
             )
         if response.rejected:
-            agree = log.last_not_after(response.hint_index, response.hint_term)
-            if peer.rejected(response.index, agree):
+            max_match = log.last_not_after(response.hint_index, response.hint_term)
+            if peer.rejected(response.index, max_match):
                 self._dirty = True
             return
         if peer.accepted(response.index):
@@ -241,7 +249,7 @@ class Leadership:
             self._lease.answered(peer.node, response.round, response.promise_ns)
             self._confirm()
         if peer.node in self._state.configuration.learners:
-            # Where nothing is written a round takes no time, and no append ends it.
+            # Without writes there is no append response, so a heartbeat response must end the catch-up round.
             peer.count_round(self._now, self._log.last_index, self._state.config.election_ticks)
         if not peer.nudged and peer.match < self._log.last_index:
             peer.nudge()
@@ -259,7 +267,9 @@ class Leadership:
             self._reads.ask((request.sender, request.number))
 
     def count(self) -> None:
-        """Commits what a majority has synced, if that is of this term (5.4.2)."""
+        """Advances the commit index to the last entry that a majority has synced, if it is of this term
+        (5.4.2).
+        """
         log, state = self._log, self._state
         rule = state.config.break_rule
         index = log.synced if rule == "commitWithoutMajority" else state.quorum.reached(self._match_of)
@@ -276,11 +286,13 @@ class Leadership:
         return self.removed and self._log.history.latest_index <= self._log.commit
 
     def has_work(self) -> bool:
-        """Whether `flush` would send or answer anything."""
+        """Returns whether `flush` would send a message or release a read."""
         return self._dirty or self._can_start_round()
 
     def flush(self) -> None:
-        """Sends each follower what it lacks and may get, and starts the reads' next round."""
+        """Sends each follower the entries that it lacks, as flow control allows, and starts the next read
+        round.
+        """
         if self._dirty:
             self._dirty = False
             if self._state.configuration.outgoing:
@@ -290,7 +302,7 @@ class Leadership:
             if self._transfer.to is not None and self._transfer.advance(self.peers):
                 self._lease.drop()
         if self._can_start_round():
-            # The guard that staleReads switches off: is this member still the leader?
+            # The deliberate bug staleReads skips the confirmation that this member is still the leader.
             if self._lease.valid or self._state.config.break_rule == "staleReads":
                 self._reads.start(self._beats, self._log.commit)
                 self._answer(self._beats)
@@ -300,25 +312,26 @@ class Leadership:
                 self._confirm()
 
     def hand_on(self) -> None:
-        """Avoid an election timeout when this leader leaves: the most up-to-date follower is asked to
-        campaign."""
+        """Asks the most up-to-date voter to campaign, so that this leader's exit costs no
+        election timeout."""
         state = self._state
         voters = [node for node in state.configuration.voters if node in self.peers]
         if voters:
-            heir = max(voters, key=self._match_of)
-            state.messages.append(TimeoutNow(state.id, heir, state.term))
+            successor = max(voters, key=self._match_of)
+            state.messages.append(TimeoutNow(state.id, successor, state.term))
 
     @property
     def restoring_follower(self) -> bool:
         """Whether a responsive follower is receiving a snapshot, or lacks entries that the latest snapshot
         covers and the next compaction may drop."""
         log, now, config = self._log, self._now, self._state.config
-        return any(
-            peer.sending.answering
-            if peer.sending is not None
-            else log.offset <= peer.match < log.snapshot.index and peer.is_recent(now, config)
-            for peer in self.peers.values()
-        )
+        for peer in self.peers.values():
+            if peer.sending is not None:
+                if peer.sending.answering:
+                    return True
+            elif log.offset <= peer.match < log.snapshot.index and peer.is_recent(now, config):
+                return True
+        return False
 
     @property
     def matched_by_all(self) -> int:
@@ -326,18 +339,21 @@ class Leadership:
         return min((peer.match for peer in self.peers.values()), default=self._log.last_index)
 
     def needs_snapshot(self) -> bool:
-        """Whether a follower lacks entries that are neither in memory nor in the latest snapshot."""
+        """Returns whether a follower lacks entries that are neither in memory nor in the latest snapshot."""
         log = self._log
         return log.snapshot.index < log.offset and any(
             peer.next <= log.offset for peer in self.peers.values()
         )
 
     def compactable(self, keep_after: int) -> int:
-        """`keep_after`, or less: a follower that is receiving the current snapshot needs the entries after
-        it."""
+        """Returns `keep_after`, lowered so that a follower keeps the entries after the snapshot it is
+        receiving.
+        """
         latest = self._log.snapshot.index
-        sending = (peer.sending.meta.index for peer in self.peers.values() if peer.sending is not None)
-        return min([keep_after, *(index for index in sending if index >= latest)])
+        indexes_in_transfer = (
+            peer.sending.meta.index for peer in self.peers.values() if peer.sending is not None
+        )
+        return min([keep_after, *(index for index in indexes_in_transfer if index >= latest)])
 
     def _leave_joint(self) -> None:
         """Ends joint consensus once it is committed (thesis, 4.3)."""
@@ -356,7 +372,10 @@ class Leadership:
         return index
 
     def _leads_in_its_own_right(self) -> bool:
-        """Whether an entry of this term is committed: before, the commit index may lag behind (6.4)."""
+        """Returns whether an entry of this term is committed.
+
+        Until then the commit index may be stale (6.4).
+        """
         log, state = self._log, self._state
         return log.term(log.commit) == state.term or state.config.break_rule == "readBeforeOwnTerm"
 
@@ -364,19 +383,21 @@ class Leadership:
         return self._reads.can_start and self._leads_in_its_own_right()
 
     def _confirm(self) -> None:
-        """Completes the read round if a quorum has confirmed it."""
+        """Updates the lease, and completes the read round if a quorum has confirmed it."""
         self._lease.count()
         if self._reads.under_way:
             self._answer(self._state.quorum.reached(self._round_of))
 
     def _answer(self, number: int) -> None:
+        """Releases the reads in flight if heartbeat round `number` is late enough to confirm them."""
         reads.answer(self._state, self._reads.confirm(number), self._reads.index)
 
     def _latest_responders(self) -> Collection[Progress]:
         """Returns the followers that responded last, as many as a read round needs besides the leader.
 
-        Should one be silent, the next regular heartbeat, which goes to all, confirms the round, and who
-        answers that is asked from then on. In joint consensus everybody is asked.
+        If one of them stays silent, the next regular heartbeat confirms the round, because it goes to all
+        followers. Later rounds then use the followers that responded to it. In joint consensus all followers
+        are returned.
         """
         configuration = self._state.configuration
         if configuration.outgoing:
@@ -386,6 +407,7 @@ class Leadership:
         return sorted(voters, key=_round, reverse=True)[:needed]
 
     def _beat(self, peers: Iterable[Progress]) -> None:
+        """Starts a new heartbeat round, and sends its heartbeat to `peers`."""
         state, commit = self._state, self._log.commit
         self._beats += 1
         self._lease.beat(self._beats)
@@ -402,6 +424,7 @@ class Leadership:
             )
 
     def _send(self, peer: Progress) -> None:
+        """Sends the follower the entries that it lacks, or the snapshot if they are compacted."""
         config, log = self._state.config, self._log
         while peer.next <= log.last_index and peer.next > log.offset and peer.can_send(config, log):
             first = peer.next
@@ -431,23 +454,22 @@ class Leadership:
         )
 
     def _send_snapshot(self, peer: Progress) -> None:
-        """The next parts of a snapshot that the host still has: the latest one, or the one before if the
-        follower has some of it."""
+        """Sends the next chunks of the latest snapshot, or of the previous one if its transfer has begun."""
         state, log = self._state, self._log
         if log.snapshot.index < log.offset:
-            return  # the log would not continue it; the host takes a newer one (`needs_snapshot`)
-        sending = peer.sending
-        kept = [log.snapshot]
-        if sending is not None and not sending.begins:
-            kept.append(log.previous_snapshot)
-        if sending is None or sending.meta not in kept:
+            return  # The log does not continue the snapshot, so the host must take a new one.
+        sender = peer.sending
+        usable = [log.snapshot]
+        if sender is not None and not sender.begins:
+            usable.append(log.previous_snapshot)
+        if sender is None or sender.meta not in usable:
             config = state.config
-            sending = snapshots.SnapshotSender(
+            sender = snapshots.SnapshotSender(
                 log.snapshot, config.snapshot_chunk_bytes, config.max_inflight_chunks
             )
-            peer.send_snapshot(sending)
-        for offset, length in sending.next_parts():
-            snapshots.request(state, peer.node, sending.meta, offset, length)
+            peer.send_snapshot(sender)
+        for offset, length in sender.next_parts():
+            snapshots.request(state, peer.node, sender.meta, offset, length)
 
     def _match_of(self, node: NodeId) -> int:
         peer = self.peers.get(node)

@@ -25,12 +25,12 @@ from faultlab.systems.raft.errors import NotLeader
 
 
 class Roles:
-    """One member's role: what it does besides keeping its log."""
+    """Switches one member between the roles, and holds the state of its current role."""
 
     __slots__ = ("_state", "asking", "election", "leadership")
 
     def __init__(self, state: State, rng: random.Random) -> None:
-        """A follower that knows no leader."""
+        """Starts as a follower that knows no leader."""
         self._state = state
         self.election = Election(state, rng)
         self.asking = FollowerReads(state, rng)
@@ -39,13 +39,13 @@ class Roles:
         """The leader state; None unless this member leads."""
 
     def must_lead(self) -> Leadership:
-        """The leadership; raises NotLeader when there is none."""
+        """Returns the leader state; raises NotLeader if this member does not lead."""
         if self.leadership is None:
             raise NotLeader(self._state.leader)
         return self.leadership
 
     def tick(self) -> None:
-        """One tick of time has passed."""
+        """Advances one tick, which may make a leader step down or another member campaign."""
         self._state.promise.outlive()
         if self.leadership is not None:
             if not self.leadership.tick():
@@ -86,8 +86,10 @@ class Roles:
             state.messages.append(HeartbeatResponse(state.id, message.sender, state.term, 0))
 
     def accepts_leader(self, sender: NodeId) -> bool:
-        """Records contact with the leader of this term. A second one breaks election safety: it is reported,
-        and then followed, except by a member that leads itself, which keeps leading.
+        """Records contact with the leader of this term, and returns whether to handle its message.
+
+        A second leader in one term violates election safety, which is reported. This member then follows the
+        second leader, unless it leads itself: then it keeps leading and returns False.
         """
         state = self._state
         if state.leader != sender:
@@ -101,6 +103,7 @@ class Roles:
         return True
 
     def count_vote(self, response: VoteResponse) -> None:
+        """Counts a vote, and changes the role if that decides the election."""
         result = self.election.count(response)
         if result == "won":
             self._win()
@@ -129,7 +132,7 @@ class Roles:
             self.election.restart_timer()
 
     def take_over(self) -> None:
-        """The leader asks this member to campaign now: no pre-vote, no waiting (thesis, 3.10)."""
+        """Campaigns immediately and without a pre-vote, at the leader's request (thesis, 3.10)."""
         if self.leadership is None and self.election.may_stand():
             self._campaign("transfer")
 
@@ -138,12 +141,13 @@ class Roles:
         self._follow(self._state.term, None)
 
     def end_leadership_if_over(self) -> None:
-        """A removed leader steps down once its removal is committed (thesis, 4.2.2)."""
+        """Steps down if this leader's removal from the cluster is committed (thesis, 4.2.2)."""
         if self.leadership is not None and self.leadership.is_over:
             self.leadership.hand_on()
             self._resign("this member was removed")
 
     def _lose_leader(self, detail: str, ticks: int | None) -> None:
+        """Emits LeaderLost, forgets the leader and fails the reads that were waiting for it."""
         state = self._state
         state.events.append(
             CoreEvent(type="LeaderLost", term=state.term, leader=state.leader, detail=detail, ticks=ticks)
@@ -152,7 +156,6 @@ class Roles:
         self.asking.abandon()
 
     def _lead(self) -> None:
-        """Becomes leader of the current term."""
         state = self._state
         state.leader = state.id
         state.become("leader")
@@ -160,7 +163,7 @@ class Roles:
         self.leadership = Leadership(state)
 
     def _follow(self, term: int, leader: NodeId | None) -> None:
-        """Follows `leader` (None: not known yet) in `term`, which is not before the present one."""
+        """Becomes a follower in `term`, which is the current or a later term. `leader` is None if unknown."""
         state = self._state
         if term > state.term:
             state.term = term
@@ -171,10 +174,10 @@ class Roles:
         self.asking.abandon()
         # Another member's candidacy does not reset the election timer. Only stepping down or following a new
         # leader does (paper, 5.2).
-        waits_afresh = state.role != "follower" or leader is not None
+        restarts_timer = state.role != "follower" or leader is not None
         state.leader = leader
         state.leader_log_version = 1
-        if waits_afresh:
+        if restarts_timer:
             self.election.restart_timer()
         state.become("follower")
         if leader is not None:

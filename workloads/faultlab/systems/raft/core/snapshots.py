@@ -1,12 +1,12 @@
 """Sends and receives snapshots in chunks (thesis, 5.3 and figure 5.3).
 
-The parts go out a few at a time. The follower takes them in order and answers with the offset it wants next,
-so a transfer goes on where it was after a loss, and with another leader too: the same snapshot (index, term,
-checksum) is the same bytes. A first part is sent alone, to learn where the follower is.
+The leader sends a few chunks at a time. The follower accepts them in order, and responds with the offset that
+it needs next. So a transfer resumes after a loss, and even under another leader, because the same snapshot
+(index, term, checksum) has the same bytes everywhere. The first chunk is sent alone, as a probe for the
+follower's offset.
 
-A received snapshot is compared with the checksum before anything is replaced by it. Bytes that are not what
-the leader announced are the leader's fault, or the network's: they are dropped, and the snapshot is asked for
-from its beginning.
+A received snapshot is verified against its checksum before it replaces anything. A mismatch is the fault of
+the leader or the network, so the follower drops the bytes and asks for the snapshot from its beginning.
 """
 
 from typing import Literal
@@ -24,7 +24,7 @@ from faultlab.systems.raft.core.state import State
 from faultlab.systems.raft.errors import MalformedMessage
 
 _NUDGES_BEFORE_RESENDING = 4
-"""There is one nudge per heartbeat, and a follower may need several for the chunks in flight."""
+"""There is one check per heartbeat, and a follower may need several heartbeats for the chunks in flight."""
 
 _MAX_PARTS_LEFT = 1024
 """The cap on the backoff for a corrupt snapshot. The first retry is immediate; later ones follow 16, 64, ...
@@ -62,36 +62,36 @@ class SnapshotSender:
 
     @property
     def in_flight(self) -> int:
-        """How many parts wait for their answer."""
+        """The number of chunks that are sent but not acknowledged."""
         return -(-(self.sent - self.acked) // self._chunk_bytes)
 
     @property
     def answering(self) -> bool:
-        """Whether the follower has answered since it was last asked where it is."""
+        """Whether the follower has responded since the latest probe for its offset."""
         return self._probe == "answered"
 
     @property
     def begins(self) -> bool:
-        """Whether the first part is due, and the follower is not known to have any."""
+        """Whether the first chunk is due, and the follower has acknowledged nothing."""
         return self._probe == "due" and not self.acked
 
     def next_parts(self) -> list[tuple[int, int]]:
-        """The (offset, length) of the parts to send now."""
+        """Returns (offset, length) of each chunk to send now, and counts these chunks as sent."""
         if self._probe == "due":
             self._probe = "sent"
             return [self._part()]
-        parts: list[tuple[int, int]] = []
+        chunks: list[tuple[int, int]] = []
         while self._probe == "answered" and self.sent < self.meta.size and self.in_flight < self._limit:
-            parts.append(self._part())
-        return parts
+            chunks.append(self._part())
+        return chunks
 
     def _part(self) -> tuple[int, int]:
-        part = self.sent, min(self._chunk_bytes, self.meta.size - self.sent)
-        self.sent += part[1]
-        return part
+        offset, length = self.sent, min(self._chunk_bytes, self.meta.size - self.sent)
+        self.sent += length
+        return offset, length
 
     def answered(self, response: SnapshotResponse) -> None:
-        """The follower wants the snapshot from an offset on; raises MalformedMessage for one beyond it."""
+        """Records the offset that the follower needs next; raises MalformedMessage if it is out of range."""
         offset = response.offset
         if not 0 <= offset <= self.meta.size:
             raise MalformedMessage(
@@ -108,7 +108,7 @@ class SnapshotSender:
             self._rewound = -1
 
     def nudge(self) -> None:
-        """Resends if a live follower makes no progress for a few nudges, since messages were lost."""
+        """Rewinds to the acknowledged offset after several calls without progress, since chunks were lost."""
         self._nudges = self._nudges + 1 if self.acked == self._acked_at_nudge else 0
         self._acked_at_nudge = self.acked
         if self._nudges == _NUDGES_BEFORE_RESENDING:
@@ -119,7 +119,7 @@ class SnapshotSender:
 
 
 class SnapshotReceiver:
-    """The snapshot that a follower is being sent."""
+    """Receives and verifies the leader's snapshot on a follower."""
 
     __slots__ = ("_checksum", "_damaged", "_leave", "_meta", "_next", "_state", "_term", "refused")
 
@@ -138,7 +138,10 @@ class SnapshotReceiver:
         """The total number of snapshots that failed verification."""
 
     def take(self, message: InstallSnapshot) -> None:
-        """Takes the next part and answers; the last one installs the snapshot if it is what was announced."""
+        """Accepts the next chunk and responds.
+
+        After the last chunk, installs the snapshot if it is intact.
+        """
         state, log, meta = self._state, self._state.log, message.meta
         end = message.offset + len(message.data)
         if not 0 <= message.offset <= end <= meta.size or meta.index < 1 or meta.term > message.term:
@@ -152,7 +155,7 @@ class SnapshotReceiver:
             return
         if not self._is_current(meta):
             if self._meta is not None and message.term == self._term and meta.index < self._meta.index:
-                return  # Late: this leader has gone on to a newer one. A new leader may have an older.
+                return  # A late chunk. Only a new leader may switch to an older snapshot.
             self._meta = meta
             self._start_again(damaged=0)
         elif message.term != self._term:
@@ -177,8 +180,9 @@ class SnapshotReceiver:
             self._answer(message.sender, meta, rejected=False)
 
     def _is_current(self, meta: SnapshotMeta) -> bool:
-        mine = self._meta
-        return mine is not None and (mine.index, mine.term, mine.size, mine.checksum) == (
+        """Returns whether `meta` describes the snapshot that is being received."""
+        current = self._meta
+        return current is not None and (current.index, current.term, current.size, current.checksum) == (
             meta.index,
             meta.term,
             meta.size,
@@ -186,6 +190,7 @@ class SnapshotReceiver:
         )
 
     def _start_again(self, damaged: int) -> None:
+        """Starts again at offset 0, with a back-off if verification has failed more than once."""
         self._next = self._checksum = 0
         self._damaged = damaged
         self._leave = min(4**damaged, _MAX_PARTS_LEFT) if damaged > 1 else 0
@@ -229,5 +234,5 @@ class SnapshotReceiver:
 
 
 def request(state: State, to: NodeId, meta: SnapshotMeta, offset: int, length: int) -> None:
-    """Asks the host to read and send one part."""
+    """Asks the host to read and send one chunk."""
     state.chunks.append(SnapshotChunkRequest(state.id, to, state.term, meta, offset, length))

@@ -52,9 +52,9 @@ class State:
         self.role: RaftRole = "follower"
         self.leader: NodeId | None = None
         self.leader_log_version = 1
-        """Its log format version, once announced."""
+        """The leader's log format version; 1 until the leader has announced it."""
         self.configuration: Configuration = log.history.latest
-        """The latest in the log, committed or not (thesis, 4.1)."""
+        """The latest configuration in the log, committed or not (thesis, 4.1)."""
         self.quorum = Quorum(self.configuration, config.break_rule)
         self.messages: list[Message] = []
         """This field and the next seven collect the contents of the next Ready."""
@@ -68,7 +68,7 @@ class State:
         self._violations: set[tuple[str, int]] = set()
 
     def clear_outbox(self) -> None:
-        """The outbox went out with a Ready; the next one starts empty."""
+        """Starts an empty outbox, after the previous one was handed to the host in a Ready."""
         self.messages = []
         self.after_persist = []
         self.chunks = []

@@ -10,14 +10,17 @@ from faultlab.systems.raft.core.state import State
 from faultlab.systems.raft.errors import Busy, UnsuitableTarget
 
 REST_IN_ELECTION_TIMEOUTS = 10
-"""The minimum interval between automatic transfers: to a higher priority, or for a change of members."""
+"""The minimum interval between automatic transfers, in election timeouts.
+
+Leaders transfer automatically to a voter of higher priority, and for a membership change.
+"""
 
 
 class Transfer:
-    """The hand-over that is under way in one leadership, if any.
+    """A leader's transfer of its leadership, if one is in progress.
 
-    While it is, nothing may be proposed, so that the target catches up. It is given up after an election
-    timeout: the target may be down. A target that campaigns later all the same does no harm.
+    During a transfer nothing may be proposed, so that the target can catch up. The transfer is aborted after
+    an election timeout, because the target may be down. It does no harm if the target still campaigns later.
     """
 
     __slots__ = ("_asked", "_deadline", "_rest_until", "_state", "to")
@@ -31,7 +34,10 @@ class Transfer:
         self._rest_until = state.config.election_ticks
 
     def begin(self, to: NodeId, now: int) -> None:
-        """Hands over to `to`, at the leader's tick `now`; Busy while another is to take over."""
+        """Starts a transfer to `to` at the leader's tick `now`.
+
+        Raises UnsuitableTarget unless `to` is another voter, and Busy during a transfer to another member.
+        """
         state = self._state
         if to not in state.configuration.voters or to == state.id:
             raise UnsuitableTarget(
@@ -47,7 +53,7 @@ class Transfer:
         self._emit("begun")
 
     def check(self) -> None:
-        """Raises Busy while a hand-over is under way."""
+        """Raises Busy while a transfer is in progress."""
         if self.to is not None:
             raise Busy(f"the leadership is being handed over to {self.to}; try again later")
 
@@ -66,7 +72,7 @@ class Transfer:
             self.to = None
 
     def advance(self, peers: Mapping[NodeId, Progress]) -> bool:
-        """Asks the target to campaign once it has the whole log; whether it was asked now."""
+        """Sends TimeoutNow once the target has the whole log; returns whether this call sent it."""
         state = self._state
         if self.to is None or self._asked or peers[self.to].match < state.log.last_index:
             return False
@@ -75,19 +81,23 @@ class Transfer:
         return True
 
     def preferred(self, peers: Mapping[NodeId, Progress], now: int) -> NodeId | None:
-        """A voter of higher priority that has all that is committed, if it is time to look for one."""
+        """Returns the up-to-date voter with the highest priority above this leader's, and starts the
+        cool-down.
+
+        Returns None if there is no such voter, during a transfer, and during the cool-down.
+        """
         state = self._state
         priorities = state.config.priorities
         if not priorities or self.to is not None or now < self._rest_until:
             return None
-        best, target = priorities.get(name_of(state.id), 0), None
+        best_priority, target = priorities.get(name_of(state.id), 0), None
         for node in state.configuration.voters:
             peer = peers.get(node)
             if peer is None or peer.match < state.log.commit or not peer.is_recent(now, state.config):
                 continue
             priority = priorities.get(name_of(node), 0)
-            if priority > best:
-                best, target = priority, node
+            if priority > best_priority:
+                best_priority, target = priority, node
         if target is not None:
             self._rest_until = now + REST_IN_ELECTION_TIMEOUTS * state.config.election_ticks
         return target

@@ -30,9 +30,9 @@ _decode = msgspec.msgpack.Decoder(list).decode
 
 
 def is_read(command: bytes) -> bool:
-    """Whether an encoded command only reads; raises ValueError for an invalid one.
+    """Returns whether an encoded command only reads; raises ValueError for an invalid command.
 
-    Its stamp, if it has one, does not matter: the leader's replaces it.
+    Any timestamp in the command is ignored, because the leader replaces it with its own.
     """
     decoder = _COMMON.get(command[:2])
     if decoder is None:
@@ -45,9 +45,15 @@ def is_read(command: bytes) -> bool:
 
 
 def required_log_version(command: bytes) -> int:
-    """The version of the log format that a member must know to do this command, one of ours."""
+    """Returns the log format version that a member must support to execute a validly encoded command."""
+    # The op is the array's first element. MessagePack's array header takes 1, 3 or 5 bytes.
     head = command[0]
-    op = command[1 if head < _FIXED_ARRAY_END else 3 if head == _ARRAY_16 else 5]
+    if head < _FIXED_ARRAY_END:
+        op = command[1]
+    elif head == _ARRAY_16:
+        op = command[3]
+    else:
+        op = command[5]
     if op == _REQ:
         return required_log_version(_decode(command)[3])
     if op == _EXEC:
@@ -56,7 +62,7 @@ def required_log_version(command: bytes) -> int:
 
 
 def _validate(command: bytes, ops: frozenset[int]) -> int:
-    """The op of a command as it is prepared, one of `ops`; raises ValueError."""
+    """Returns the command's op; raises ValueError unless the op is in `ops` and the encoding is valid."""
     try:
         args = _decode(command)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
@@ -115,18 +121,18 @@ _OWN: dict[int, tuple[int, Callable[[list[Any]], bool]]] = {
     Op.WATCH: (2, are_keys),
     Op.EXEC: (2, _exec),
 }
-"""The store's operations that are not key commands, with their log format version and arguments."""
+"""The operations that are not key commands, each with its log format version and its validator."""
 
 _SHAPES = {
     **{op: row.fits for op, row in table.INSTRUCTIONS.items()},
-    **{op: row[1] for op, row in _OWN.items()},
+    **{op: is_valid for op, (_, is_valid) in _OWN.items()},
 }
 _SINCE = {
     **{op: row.since for op, row in table.INSTRUCTIONS.items()},
-    **{op: row[0] for op, row in _OWN.items()},
+    **{op: version for op, (version, _) in _OWN.items()},
 }
 _OPS = frozenset(_SHAPES)
 _READS = frozenset(op for op, row in table.INSTRUCTIONS.items() if row.kind is Kind.READ)
 _IN_EXEC = frozenset(table.INSTRUCTIONS) - {Op.KEYS, Op.SCAN}
-"""Their answers may differ between members."""
+"""KEYS and SCAN are excluded, because their replies may differ between members."""
 _IN_REQ = (frozenset(table.INSTRUCTIONS) - _READS) | {_EXEC}

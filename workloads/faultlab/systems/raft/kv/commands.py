@@ -1,17 +1,20 @@
 """The commands of the key-value store: what a client may send, and the bytes that go into the log.
 
-A request is checked here, before it is proposed, as far as it can be without knowing the data; what is
-left to refuse (INCR of a word) the state machine refuses, the same way on every member.
+A request is checked here, before it is proposed, as far as that is possible without the data. Any other
+error, such as INCR of a non-number, is detected by the state machine, identically on every member.
 
-The commands on keys are in `data`, whose table says how to add one; here are those around them, of clients'
-sessions. The encoding is a MessagePack array `[op, ...arguments]`. It is what logs hold, so an op keeps its
-number and its arguments for ever. Session commands end with a stamp, eight bytes that the leader fills in
-when it proposes them (`stamp`), and have the name of the user in front of it where the client had to log in:
-the member that the client is connected to knows it, and nothing that a client sends gets there.
+The commands on keys are in `data`, whose table.py explains how to add one. This module adds those for
+sessions and transactions. A command is encoded as a MessagePack array `[op, ...arguments]`. Logs contain this
+encoding, so an op's number and arguments never change.
+
+Session commands end with a timestamp, eight bytes that the leader fills in when it proposes them (`stamp`).
+If the client had to log in, its user name precedes the timestamp. The member that the client is connected to
+inserts the name, so a client cannot forge it.
 """
 
 import struct
 from collections.abc import Callable
+from itertools import chain, product
 from types import MappingProxyType
 
 import msgspec
@@ -49,13 +52,13 @@ _SESSION_OPEN, _SESSION_CLOSE, _REQ = int(Op.SESSION_OPEN), int(Op.SESSION_CLOSE
 
 _STAMP = struct.Struct(">Q")
 _UNSTAMPED_BYTES = len(_encode(UNSTAMPED))
+_STAMPED_OPS = (
+    *(_SESSION_OPEN, _SESSION_CLOSE, _REQ, int(Op.EXEC)),
+    *(op for op, row in table.INSTRUCTIONS.items() if row.stamped),
+)
 _STAMPED = frozenset(
-    _encode((op, *[0] * arguments, UNSTAMPED))[:2]
-    for op in (
-        *(_SESSION_OPEN, _SESSION_CLOSE, _REQ, int(Op.EXEC)),
-        *(number for number, row in table.INSTRUCTIONS.items() if row.stamped),
-    )
-    for arguments in range(14)
+    _encode((op, *[0] * argument_count, UNSTAMPED))[:2]
+    for op, argument_count in product(_STAMPED_OPS, range(14))
 )
 """The encoding prefixes of commands that end with a timestamp."""
 
@@ -72,7 +75,7 @@ def prepare(spec: CommandSpec, args: list[bytes], user: str = "") -> Prepared:
 
 
 def stamp(command: bytes, now_ms: int) -> bytes:
-    """The command with the leader's wall clock (milliseconds) in it, if it is one that takes it."""
+    """Returns the command with the leader's wall clock time filled in, if the command takes a timestamp."""
     if command[:2] in _STAMPED:
         return command[: -_STAMP.size] + _STAMP.pack(now_ms)
     return command
@@ -90,9 +93,9 @@ def _sign(command: bytes, user: str) -> bytes:
 
 
 def unwrap(spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[bytes]] | str:
-    """Returns the command inside REQ with its arguments, or any other command unchanged.
+    """Returns the command inside a REQ with its arguments, or any other command unchanged.
 
-    An error line where REQ holds no write with the right number of arguments.
+    Returns an error reply if the REQ does not contain a write with the right number of arguments.
     """
     if spec.name != "REQ":
         return spec, args
@@ -100,8 +103,8 @@ def unwrap(spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[byte
     if args[3].upper() == b"EXEC" and len(args) == 4:
         return COMMANDS["EXEC"], args[3:]
     if inner is None:
-        shown = args[3][:64].decode("utf-8", "replace")
-        return error_line(f"ERR REQ takes a write, which '{shown}' is not; send anything else by itself")
+        name = args[3][:64].decode("utf-8", "replace")
+        return error_line(f"ERR REQ takes a write, which '{name}' is not; send anything else by itself")
     if not inner.admits(len(args) - 3):
         return error_line(f"ERR wrong number of arguments for '{inner.name.lower()}' command")
     return inner, args[3:]
@@ -141,9 +144,12 @@ def _prepare_exec(_args: list[bytes]) -> Prepared:
 def prepare_transaction(
     spec: CommandSpec, args: list[bytes], user: str, commands: list[bytes], watches: list[tuple[bytes, int]]
 ) -> Prepared:
-    """Encodes a transaction, which is one entry of the log. `spec` and `args` are the request that ends it:
-    EXEC, or REQ with EXEC in it; `commands` are prepared."""
-    watched = [part for watch in watches for part in watch]
+    """Encodes a transaction as a single entry of the log.
+
+    `spec` and `args` are the request that ends it: EXEC, or a REQ that contains EXEC. `commands` are already
+    prepared. `watches` are pairs of a key and the index of its WATCH.
+    """
+    watched = list(chain.from_iterable(watches))
     transaction = _encode((int(Op.EXEC), watched, commands, UNSTAMPED))
     if spec.name != "REQ":
         return transaction
@@ -206,7 +212,6 @@ _AROUND = (
         _prepare_exec,
     ),
 )
-"""The commands that are not about keys, or carry one that is."""
 
 _BY_USER = frozenset(("SESSION", "REQ"))
 """The commands that carry the user's name."""

@@ -2,9 +2,9 @@
 
     h(i) = H(h(i - 1), index, term and data of entry i)
 
-taken in blocks of BLOCK entries, since one hash over many is cheaper than many: h is folded at each index
-that is a multiple of BLOCK, and what came after the last fold is kept until then. Long data is kept as its
-own hash, so that what is kept stays below BLOCK * LONG_BYTES.
+Entries are hashed in blocks of BLOCK_ENTRIES, because one hash over many entries is cheaper than many hashes.
+The pending entries are folded into h at each index that is a multiple of BLOCK_ENTRIES. Long data is replaced
+by its own hash, so that the pending data stays below BLOCK_ENTRIES * LONG_BYTES.
 """
 
 import hashlib
@@ -14,7 +14,7 @@ from collections.abc import Sequence
 import msgspec
 
 BLOCK = 64
-"""A power of two."""
+"""The number of entries hashed together. Must be a power of two."""
 LONG_BYTES = 1024
 _DIGEST_BYTES = 16
 _POSITION = struct.Struct("<16sQI")
@@ -24,7 +24,7 @@ _blake2b = hashlib.blake2b
 
 
 class DigestState(msgspec.Struct, frozen=True, array_like=True):
-    """All that the digest of later entries depends on."""
+    """The state from which a `LogDigest` can resume."""
 
     folded: bytes
     terms: list[tuple[int, int]]
@@ -36,7 +36,7 @@ FRESH = DigestState(bytes(_DIGEST_BYTES), [], [])
 
 
 class LogDigest:
-    """The digest so far."""
+    """The running hash over all entries applied so far."""
 
     __slots__ = ("_folded", "_index", "_pending", "_term", "_terms")
 
@@ -46,11 +46,11 @@ class LogDigest:
         self._term = term
         self._folded = state.folded
         self._terms = list(state.terms)
-        """(index, term) of the entries of this block whose term is not that of the one before."""
+        """The (index, term) of each entry in this block whose term differs from the previous entry's."""
         self._pending = list(state.pending)
 
     def add(self, index: int, term: int, data: bytes) -> None:
-        """Takes in the next entry."""
+        """Adds the next entry of the log to the hash."""
         if term != self._term:
             self._terms.append((index, term))
             self._term = term
@@ -66,10 +66,11 @@ class LogDigest:
         return DigestState(self._folded, self._terms.copy(), self._pending.copy())
 
     def hex(self) -> str:
-        """The digest over all entries so far."""
+        """Returns the hash over all entries so far, in hexadecimal."""
         return (self._fold() if self._pending else self._folded).hex()
 
     def _fold(self) -> bytes:
+        """Returns the hash of the previous digest and the pending entries, without changing any state."""
         pending, terms = self._pending, self._terms
         return _blake2b(
             b"".join(

@@ -1,21 +1,21 @@
-"""Client sessions: a write that is sent again is answered again, and applied once (thesis, section 6.3).
+"""Client sessions: a repeated write gets the same reply again, but is applied only once (thesis, 6.3).
 
-A client opens a session, numbers its writes upwards and sends each as `REQ session number COMMAND ...`. What
-a number was answered is kept; when the number comes again with the same command, the kept reply is given.
-All of this is part of the replicated state, so that it survives leaders, restarts and snapshots, and so that
-every member keeps, forgets and expires the same.
+A client opens a session, numbers its writes upwards, and sends each as `REQ session number COMMAND ...`. The
+reply to each number is cached, and returned if the number comes again with the same command. All of this is
+replicated state, so it survives leader changes, restarts and snapshots, and every member caches and expires
+the same replies.
 
 A session is visible only to its user; otherwise cached replies could bypass the access rules. For the same
 reason a number that is reused with a different command is refused, which also exposes clients that number
 their requests wrongly.
 
-Time is the log's: the leader stamps session commands with its wall clock when it proposes them, and log time
-is the latest stamp so far. A leader whose clock is behind therefore stops log time rather than turning it
-back; one whose clock is ahead expires sessions early, which clients see as an error (`-SESSIONEXPIRED`).
+Sessions expire by *log time*. The leader stamps session commands with its wall clock when it proposes them,
+and log time is the latest timestamp so far. A leader whose clock is behind therefore stops log time rather
+than turning it back. A leader whose clock is ahead expires sessions early, and clients get `-SESSIONEXPIRED`.
 
-Bounds, and what happens there: beyond MAX_SESSIONS or MAX_KEPT_BYTES the session that was used least recently
-(in log order) goes; beyond KEPT_REPLIES or MAX_SESSION_BYTES of one session its lowest numbers go, and a
-request with such a number, or a lower one, is refused with `-SESSIONSTALE`, never applied.
+Beyond MAX_SESSIONS or MAX_CACHED_BYTES, the least recently used session (in log order) is evicted. Beyond
+MAX_CACHED_REPLIES or MAX_SESSION_BYTES in one session, its lowest numbers are evicted. A request with an
+evicted or lower number is refused with `-SESSIONSTALE`, and never applied.
 """
 
 import hashlib
@@ -37,7 +37,7 @@ MAX_TTL_MS = 24 * 60 * 60 * 1000
 
 _ELEMENT_BYTES = 8
 _REPLY_OVERHEAD_BYTES = 128
-"""Counted for each kept reply beside its text."""
+"""The bytes counted for each cached reply in addition to its contents."""
 
 EXPIRED = error_line(
     "SESSIONEXPIRED there is no such session: it expired, was closed, or was evicted; this request was not "
@@ -54,7 +54,7 @@ Fingerprint = bytes
 
 
 class New:
-    """The result of `Sessions.recall` for a request that has yet to be applied."""
+    """The result of `Sessions.look_up` for a request that has yet to be applied."""
 
 
 NEW = New()
@@ -69,7 +69,7 @@ class Session(msgspec.Struct):
     """The user who opened the session; "" without authentication."""
     ttl_ms: int
     used_ms: int
-    """Log time of its latest use."""
+    """The log time of the session's latest use."""
     floor: int
     replies: dict[int, Result]
     commands: dict[int, Fingerprint]
@@ -85,8 +85,11 @@ class Sessions:
     def __init__(
         self, *, ignore_numbers: bool = False, own_clock_ms: Callable[[], int] | None = None
     ) -> None:
-        """Both arguments break a rule, for tests: numbers that were applied are applied again, and
-        sessions expire by this member's clock in place of log time."""
+        """Both arguments are deliberate bugs for teaching.
+
+        `ignore_numbers` applies repeated requests again. `own_clock_ms` expires sessions by this member's
+        clock instead of log time.
+        """
         self._ignore_numbers = ignore_numbers
         self._own_clock_ms = own_clock_ms
         self._by_id: dict[int, Session] = {}
@@ -116,13 +119,16 @@ class Sessions:
                 heapq.heapreplace(deadlines, (deadline, session_id))
 
     def open(self, session_id: int, user: str, ttl_ms: int) -> None:
-        """Begins the session whose entry has the index `session_id`; it ends `ttl_ms` after its last use."""
+        """Opens a session that expires `ttl_ms` after its last use.
+
+        Its id is the index of the opening entry.
+        """
         self._add(Session(session_id, user, ttl_ms, self._now_ms(), 0, {}, {}, 0, self._generation))
         while len(self._by_id) > MAX_SESSIONS:
             self._remove(next(iter(self._by_id.values())))
 
     def close(self, session_id: int, user: str) -> bool:
-        """Ends a session of the user; whether there was one."""
+        """Closes a session if it belongs to `user`; returns whether it did."""
         session = self._by_id.get(session_id)
         if session is None or session.user != user:
             return False
@@ -130,8 +136,10 @@ class Sessions:
         return True
 
     def recall(self, session_id: int, user: str, number: int, fingerprint: Fingerprint) -> "Result | New":
-        """Returns the request's earlier reply, an error, or NEW. Marks the session as used only if it belongs
-        to this user."""
+        """Returns the request's cached reply, an error reply, or NEW_REQUEST.
+
+        Marks the session as used, but only if it belongs to this user.
+        """
         session = self._by_id.get(session_id)
         if session is None or session.user != user:
             return EXPIRED
@@ -149,13 +157,17 @@ class Sessions:
             return NEW
         if number <= session.floor:
             return STALE
-        kept = session.commands.get(number)
-        if kept is None:
+        cached_fingerprint = session.commands.get(number)
+        if cached_fingerprint is None:
             return NEW
-        return session.replies[number] if kept == fingerprint else _used_otherwise(session_id, number)
+        return (
+            session.replies[number]
+            if cached_fingerprint == fingerprint
+            else _used_otherwise(session_id, number)
+        )
 
     def keep(self, session_id: int, number: int, fingerprint: Fingerprint, reply: Result) -> None:
-        """Keeps the answer to the request for which `recall` returned NEW just before."""
+        """Caches the reply to the request for which `look_up` has just returned NEW_REQUEST."""
         session = self._by_id[session_id]
         replies = session.replies
         in_order = not replies or number > next(reversed(replies))
@@ -177,12 +189,15 @@ class Sessions:
             self._remove(next(iter(self._by_id.values())))
 
     def freeze(self) -> list[Session]:
-        """All sessions as they are, in order; nothing done to these objects later changes them."""
+        """Returns all sessions, least recently used first.
+
+        Later changes do not affect the returned objects.
+        """
         self._generation = next(GENERATIONS)
         return list(self._by_id.values())
 
     def replace(self, sessions: Iterable[Session], log_time_ms: int) -> None:
-        """Takes over frozen sessions, those used least recently first, in place of its own."""
+        """Replaces all sessions with frozen ones, which are given least recently used first."""
         self._by_id.clear()
         self._deadlines.clear()
         self._kept_bytes = 0
@@ -196,7 +211,7 @@ class Sessions:
         self._kept_bytes += session.kept_bytes
         heapq.heappush(self._deadlines, (session.used_ms + session.ttl_ms, session.id))
         if len(self._deadlines) > 2 * MAX_SESSIONS:
-            self._deadlines = [(each.used_ms + each.ttl_ms, each.id) for each in self._by_id.values()]
+            self._deadlines = [(live.used_ms + live.ttl_ms, live.id) for live in self._by_id.values()]
             heapq.heapify(self._deadlines)
 
     def _remove(self, session: Session) -> None:

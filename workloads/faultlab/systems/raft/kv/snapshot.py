@@ -5,20 +5,20 @@ Layout: MAGIC, then frames, each a little-endian u32 length and a MessagePack ar
     [0, version, applied index, applied term, digest, log time,
         log version]                                                first, once; no log version in version 2
     [1, key, value, key, value, ...]                                a value is bytes, or a list of them
-    [2, value, value, ...]                                          more of the list that came last
+    [2, value, value, ...]                                          continues the previous list
     [6, kind, key, member, item, ...]                               a set, hash or sorted set, or more of it
     [3, [id, user, ttl, used, floor,
-         [number, ...], [command's hash, ...], [reply, ...]], ...]     sessions, least recently used first
-    [4, key, deadline, key, deadline, ...]                          log time at which keys go
-    [5, key, watchers, index, key, ...]                             watched keys, by whom last last
-    [7, record]                                                     what a shard says of itself, if it is one
-    [9, keys, sessions]                                             last, once: how many there were
+         [number, ...], [command's hash, ...], [reply, ...]], ...]  sessions, least recently used first
+    [4, key, deadline, key, deadline, ...]                          the log time at which each key expires
+    [5, key, watchers, index, key, ...]                             watched keys, most recently watched last
+    [7, record]                                                     a shard's own state, if the store is one
+    [9, keys, sessions]                                             last, once: the totals
 
-Everything comes in the order in which the store holds it, which the log decided, so every member writes
-the same bytes for the same log. A frame ends with the first item that brings it to SLICE_BYTES.
+Everything is written in the store's order, which the log determines, so every member writes the same bytes
+for the same log. A frame ends with the first item that brings it to SLICE_BYTES.
 
-A state that needs nothing but version 1 of the log format (version_gate.py) is written as version 2,
-which members that know only that log format read.
+A state that needs only version 1 of the log format (version_gate.py) is written as snapshot version 2, so
+that members which support only that log format can read it.
 """
 
 import struct
@@ -43,7 +43,7 @@ VERSION = 3
 _FIRST_VERSION = 2
 SLICE_BYTES = 256 * 1024
 MAX_FRAME_BYTES = 16 * 1024 * 1024
-"""Far beyond what a slice with the largest value or session in it takes."""
+"""A sanity limit, far above the size of a frame with the largest value or session."""
 
 _HEAD, _VALUES, _MORE, _SESSIONS, _DEADLINES, _WATCHED, _COLLECTION, _RECORD, _END = 0, 1, 2, 3, 4, 5, 6, 7, 9
 _LOG_VERSIONS = range(1, LOG_VERSION + 1)
@@ -74,10 +74,10 @@ class FrozenStore(msgspec.Struct, frozen=True):
     """Additional state of a specialised store, if any."""
 
     def chunks(self, *, consume: bool = False) -> Iterator[bytes]:
-        """Its bytes, in pieces of about SLICE_BYTES; each is made when it is asked for.
+        """Lazily yields the encoded snapshot, in chunks of about SLICE_BYTES.
 
-        `consume` drops each value from `data` once it is encoded, which frees those that the store has
-        replaced meanwhile. Such a state can be read only once.
+        `consume` drops each value from `data` once it is encoded, which frees the values that the store has
+        replaced meanwhile. The frozen state can then be read only once.
         """
         position = [self.applied_index, self.applied_term, self.digest, self.log_time_ms]
         if self.log_version == 1:
@@ -86,7 +86,8 @@ class FrozenStore(msgspec.Struct, frozen=True):
             yield MAGIC + _frame([_HEAD, VERSION, *position, self.log_version])
         yield from map(_frame, _value_frames(_consuming(self.data) if consume else self.data.items()))
         yield from map(_frame, _session_frames(self.sessions))
-        yield from map(_frame, _numbered_frames(_DEADLINES, ((k, (at,)) for k, at in self.expires.items())))
+        deadlines = ((key, (deadline_ms,)) for key, deadline_ms in self.expires.items())
+        yield from map(_frame, _numbered_frames(_DEADLINES, deadlines))
         yield from map(_frame, _numbered_frames(_WATCHED, self.watched.items()))
         if self.record:
             yield _frame([_RECORD, self.record])
@@ -102,13 +103,13 @@ def read_chunks(chunks: Iterable[bytes]) -> FrozenStore:
     expires: dict[bytes, int] = {}
     watched: dict[bytes, tuple[int, int]] = {}
     record = b""
-    last: bytes | None = None
+    last_key: bytes | None = None
     for frame in frames:
         kind = frame[0] if frame else None
         if kind == _VALUES:
-            last = _take_values(data, frame)
+            last_key = _take_values(data, frame)
         elif kind == _MORE:
-            _take_more(data, last, frame)
+            _take_more(data, last_key, frame)
         elif kind == _COLLECTION:
             _take_collection(data, frame)
         elif kind == _SESSIONS:
@@ -139,12 +140,14 @@ def _frame(content: list[Any]) -> bytes:
 
 
 def _consuming(data: Data) -> Iterator[tuple[bytes, Value]]:
+    """Yields each (key, value), after replacing the value in `data` so that its memory can be freed."""
     for key, value in data.items():
         data[key] = b""  # A dict's keys cannot be removed during iteration.
         yield key, value
 
 
 def _value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[Any]]:
+    """Yields the frames for all keys and values. A long list or collection spans several frames."""
     frame: list[Any] = [_VALUES]
     size = 0
     for key, value in items:
@@ -159,8 +162,8 @@ def _value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[Any]]:
         else:
             assert isinstance(value, ListValue)
             *full, rest = _slices(value.items, SLICE_BYTES - size)
-            for part in full:
-                yield [*frame, key, part] if frame[0] == _VALUES else [_MORE, *part]
+            for values in full:
+                yield [*frame, key, values] if frame[0] == _VALUES else [_MORE, *values]
                 frame = [_MORE]
             if full:
                 frame, size = [_VALUES], 0
@@ -178,9 +181,9 @@ def _value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[Any]]:
 def _collection_frames(key: bytes, value: Collection) -> Iterator[list[Any]]:
     frame: list[Any] = [_COLLECTION, value.kind, key]
     size = 0
-    for member, item in value.items.items():
-        frame += (member, item)
-        size += size_of_item(member, item)
+    for member, payload in value.items.items():
+        frame += (member, payload)
+        size += size_of_item(member, payload)
         if size >= SLICE_BYTES:
             yield frame
             frame, size = [_COLLECTION, value.kind, key], 0
@@ -189,27 +192,27 @@ def _collection_frames(key: bytes, value: Collection) -> Iterator[list[Any]]:
 
 
 def _slices(items: list[bytes], first_bytes: int) -> list[list[bytes]]:
-    """The list in parts, the first of about `first_bytes`; at least one, of none or more items."""
-    parts: list[list[bytes]] = [[]]
+    """Splits a list into at least one slice: the first of about `first_bytes`, the others of SLICE_BYTES."""
+    slices: list[list[bytes]] = [[]]
     room = first_bytes
-    for item in items:
-        if room <= 0 and parts[-1]:
-            parts.append([])
+    for value in items:
+        if room <= 0 and slices[-1]:
+            slices.append([])
             room = SLICE_BYTES
-        parts[-1].append(item)
-        room -= len(item) + _ITEM_OVERHEAD_BYTES
-    return parts
+        slices[-1].append(value)
+        room -= len(value) + _ITEM_OVERHEAD_BYTES
+    return slices
 
 
 def _session_frames(sessions: Sequence[Session]) -> Iterator[list[Any]]:
     frame: list[Any] = [_SESSIONS]
     size = 0
-    for each in sessions:
-        head = [each.id, each.user, each.ttl_ms, each.used_ms, each.floor]
-        numbers = list(each.replies)
-        commands = [each.commands[number] for number in numbers]
-        frame.append([*head, numbers, commands, list(each.replies.values())])
-        size += each.kept_bytes + _ITEM_OVERHEAD_BYTES
+    for session in sessions:
+        head = [session.id, session.user, session.ttl_ms, session.used_ms, session.floor]
+        numbers = list(session.replies)
+        commands = [session.commands[number] for number in numbers]
+        frame.append([*head, numbers, commands, list(session.replies.values())])
+        size += session.kept_bytes + _ITEM_OVERHEAD_BYTES
         if size >= SLICE_BYTES:
             yield frame
             frame, size = [_SESSIONS], 0
@@ -218,7 +221,7 @@ def _session_frames(sessions: Sequence[Session]) -> Iterator[list[Any]]:
 
 
 def _numbered_frames(kind: int, keys: Iterable[tuple[bytes, Sequence[int]]]) -> Iterator[list[Any]]:
-    """Keys with numbers behind each."""
+    """Yields frames of the given kind in which each key is followed by its numbers."""
     frame: list[Any] = [kind]
     size = 0
     for key, numbers in keys:
@@ -232,35 +235,38 @@ def _numbered_frames(kind: int, keys: Iterable[tuple[bytes, Sequence[int]]]) -> 
 
 
 def _frames(chunks: Iterable[bytes]) -> Iterator[list[Any]]:
+    """Yields the decoded frames from chunks of any size; raises BadState for invalid data."""
     buffer = bytearray()
-    begun = False
+    saw_magic = False
     for chunk in chunks:
         buffer += chunk
-        at = 0
-        if not begun:
+        offset = 0
+        if not saw_magic:
             if len(buffer) < len(MAGIC):
                 continue
             if buffer[: len(MAGIC)] != MAGIC:
                 raise BadState("these bytes are not a snapshot of the key-value store")
-            begun, at = True, len(MAGIC)
-        while len(buffer) - at >= _LENGTH.size:
-            (length,) = _LENGTH.unpack_from(buffer, at)
+            saw_magic, offset = True, len(MAGIC)
+        while len(buffer) - offset >= _LENGTH.size:
+            (length,) = _LENGTH.unpack_from(buffer, offset)
             if length > MAX_FRAME_BYTES:
                 raise BadState(f"the snapshot has a frame of {length} bytes; it is damaged")
-            end = at + _LENGTH.size + length
+            end = offset + _LENGTH.size + length
             if end > len(buffer):
                 break
             try:
-                yield _decode(memoryview(buffer)[at + _LENGTH.size : end])
+                yield _decode(memoryview(buffer)[offset + _LENGTH.size : end])
             except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
                 raise BadState(f"the snapshot has a frame that cannot be read: {error}") from error
-            at = end
-        del buffer[:at]
-    if buffer or not begun:
+            offset = end
+        del buffer[:offset]
+    if buffer or not saw_magic:
         raise BadState(f"the snapshot ends in the middle of a frame, {len(buffer)} bytes into it")
 
 
 def _head(frame: list[Any] | None) -> tuple[int, int, DigestState, int, int]:
+    """Returns (applied index, applied term, digest, log time, log version); raises BadState
+    or NewerVersion."""
     if frame is None or len(frame) < 2 or frame[0] != _HEAD:
         raise BadState("a snapshot of the key-value store must begin with its head; it is damaged")
     fields = [*frame[2:], 1] if frame[1] == _FIRST_VERSION else frame[2:]
@@ -277,7 +283,7 @@ def _head(frame: list[Any] | None) -> tuple[int, int, DigestState, int, int]:
 
 
 def _take_values(data: Data, frame: list[Any]) -> bytes | None:
-    """The frame's last key."""
+    """Adds a frame's keys and values to `data`, and returns its last key."""
     if len(frame) % 2 == 0:
         raise BadState("the snapshot has a key without a value; it is damaged")
     key: bytes | None = None
@@ -294,21 +300,21 @@ def _take_values(data: Data, frame: list[Any]) -> bytes | None:
 
 
 def _take_collection(data: Data, frame: list[Any]) -> None:
-    _, kind, key, *parts = frame if len(frame) > 3 else (None, None, None)
-    items = dict(zip(parts[::2], parts[1::2], strict=False))
-    if type(key) is not bytes or len(parts) != 2 * len(items) or not fits_kind(kind, items):
+    _, kind, key, *flat_pairs = frame if len(frame) > 3 else (None, None, None)
+    items = dict(zip(flat_pairs[::2], flat_pairs[1::2], strict=False))
+    if type(key) is not bytes or len(flat_pairs) != 2 * len(items) or not fits_kind(kind, items):
         raise BadState(f"the snapshot has a collection {key!r:.40} that cannot be read; it is damaged")
     value = data.setdefault(key, Collection(kind, {}, 0, 0))
     if not isinstance(value, Collection) or value.kind != kind or not value.items.keys().isdisjoint(items):
         raise BadState(f"the snapshot has the key {key!r:.40} twice; it is damaged")
     value.items.update(items)
-    value.size += sum(size_of_item(member, item) for member, item in items.items())
+    value.size += sum(size_of_item(member, payload) for member, payload in items.items())
 
 
 def _take_deadlines(data: Data, expires: dict[bytes, int], frame: list[Any]) -> None:
     keys, deadlines = frame[1::2], frame[2::2]
-    whole = len(keys) == len(deadlines) and all(type(deadline) is int for deadline in deadlines)
-    if not whole or not all(type(key) is bytes and key in data for key in keys):
+    well_formed = len(keys) == len(deadlines) and all(type(deadline) is int for deadline in deadlines)
+    if not well_formed or not all(type(key) is bytes and key in data for key in keys):
         raise BadState("the snapshot has deadlines of keys that are not there; it is damaged")
     expires.update(zip(keys, deadlines, strict=True))
 
@@ -323,15 +329,15 @@ def _take_more(data: Data, key: bytes | None, frame: list[Any]) -> None:
 
 
 def _texts(items: list[Any]) -> list[bytes]:
-    if not all(type(item) is bytes for item in items):
+    if not all(type(value) is bytes for value in items):
         raise BadState("the snapshot has a list of other things than bytes; it is damaged")
     return items
 
 
 def _session(fields: Any) -> Session:
     try:
-        session_id, user, ttl_ms, used_ms, floor, numbers, fingerprints, answers = fields
-        replies: dict[int, Result] = dict(zip(numbers, answers, strict=True))
+        session_id, user, ttl_ms, used_ms, floor, numbers, fingerprints, results = fields
+        replies: dict[int, Result] = dict(zip(numbers, results, strict=True))
         commands: dict[int, Fingerprint] = dict(zip(numbers, fingerprints, strict=True))
     except (TypeError, ValueError) as error:
         raise BadState(f"the snapshot has a session that cannot be read: {error}") from error
@@ -339,4 +345,4 @@ def _session(fields: Any) -> Session:
         raise BadState("the snapshot has a session without numbers; it is damaged")
     if type(user) is not str or not all(type(command) is bytes for command in fingerprints):
         raise BadState("the snapshot has a session without a user or its commands' hashes; it is damaged")
-    return Session(session_id, user, ttl_ms, used_ms, floor, replies, commands, kept_bytes(answers))
+    return Session(session_id, user, ttl_ms, used_ms, floor, replies, commands, kept_bytes(results))

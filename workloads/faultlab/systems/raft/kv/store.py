@@ -36,7 +36,7 @@ _ANSWERS_TOO_LONG = error_line(
 )
 
 _NO_COMMAND = b"\xc1"
-"""No command's encoding begins so: it tells entries of other kinds apart in the digest."""
+"""Marks entries that are not commands in the digest. No command's encoding begins with this byte."""
 
 _Function = Callable[[Keyspace, list[Any]], Result]
 
@@ -56,7 +56,8 @@ class KeyValueStore:
     def __init__(
         self, break_rule: Rule | None = None, *, own_clock_ms: Callable[[], int] | None = None
     ) -> None:
-        """`own_clock_ms` (wall clock, milliseconds) is what the rule `expireByOwnClock` expires by."""
+        """`own_clock_ms` is the wall clock by which the deliberate bug `expireByOwnClock`
+        expires sessions."""
         self._data = Keyspace()
         self._digest = LogDigest()
         self._keep_sessions = break_rule != "snapshotWithoutSessions"
@@ -77,8 +78,10 @@ class KeyValueStore:
         self._first = self._quick
         """The fast path; empty while keys are watched, because each write must then be checked."""
         self.log_version = 1
-        """The version of the log format that this state needs: the latest that a command applied so far came
-        with. Members with an older program cannot use it."""
+        """The log format version that this state needs: the highest of any command applied so far.
+
+        Members with an older program cannot use the state.
+        """
         self.applied_index = 0
         self.applied_term = 0
 
@@ -87,12 +90,11 @@ class KeyValueStore:
 
     @property
     def sessions(self) -> int:
-        """How many clients' sessions are open."""
         return len(self._sessions)
 
     @property
     def expiring(self) -> int:
-        """How many keys have a deadline."""
+        """The number of keys that have a deadline."""
         return len(self._data.expires)
 
     def is_due(self, now_ms: int) -> bool:
@@ -100,9 +102,9 @@ class KeyValueStore:
         return self._data.is_due(now_ms)
 
     def apply(self, entry: Entry) -> Result:
-        """Applies the next entry of the log; one that is no command changes nothing else and answers None.
+        """Applies the next entry of the log and returns its result; None for a no-op or configuration entry.
 
-        Entries come in order, each once.
+        Entries must come in order, each once.
         """
         index, data = entry.index, entry.data
         assert index == self.applied_index + 1, f"entry {index} applied after {self.applied_index}"
@@ -119,7 +121,7 @@ class KeyValueStore:
         return function(self._data, args) if function is not None else self._perform_other(args)
 
     def read(self, command: bytes) -> Result:
-        """Answers a reading command from the map as it is."""
+        """Executes a read-only command on the current state, and returns its result."""
         args = _decode(command)
         return _READ[args[0]](self._data, args)
 
@@ -134,25 +136,25 @@ class KeyValueStore:
         return value.items if isinstance(value, Collection) and value.kind == "set" else ()
 
     def digest(self) -> str:
-        """A hash, in hex, over every entry applied so far: index, term and data."""
+        """Returns a hexadecimal hash over the index, term and data of every entry applied so far."""
         return self._digest.hex()
 
     def freeze(self) -> FrozenStore:
-        """The state as it is now: a shallow copy, some milliseconds for 100,000 keys."""
+        """Returns an immutable shallow copy of the state, which takes a few milliseconds for 100,000 keys."""
         frozen = self._frozen(with_sessions=self._keep_sessions)
         self._data.generation = next(GENERATIONS)
         return frozen
 
     def restore(self, chunks: Iterable[bytes]) -> None:
-        """Takes the state that `FrozenStore.chunks` wrote, however it is cut, in place of its own.
+        """Replaces the state with the snapshot in `chunks`, which may have any size.
 
-        Raises BadState, and then nothing has changed. To read a large one elsewhere than on the loop:
-        `read_chunks` there, `become` here.
+        Raises BadState without changing anything. To decode a large snapshot off the event loop, call
+        `read_chunks` there and `load` here.
         """
         self.become(read_chunks(chunks))
 
     def become(self, frozen: FrozenStore) -> None:
-        """Takes a frozen state in place of its own; the frozen one stays as it is."""
+        """Replaces the state with a frozen one, which later changes do not affect."""
         self._data = Keyspace(frozen.data, frozen.expires, frozen.log_time_ms)
         self.log_version = frozen.log_version
         self._watched = WatchedKeys(frozen.watched)
@@ -164,10 +166,10 @@ class KeyValueStore:
 
     def fingerprint(self) -> str:
         """Returns a hex hash of the whole state, including sessions. Takes time proportional to its size."""
-        whole = hashlib.blake2b(digest_size=16)
+        hasher = hashlib.blake2b(digest_size=16)
         for chunk in self._frozen(with_sessions=True).chunks():
-            whole.update(chunk)
-        return whole.hexdigest()
+            hasher.update(chunk)
+        return hasher.hexdigest()
 
     def _frozen(self, *, with_sessions: bool) -> FrozenStore:
         sessions = self._sessions.freeze()
@@ -232,18 +234,18 @@ class KeyValueStore:
         self.log_version = max(self.log_version, 2)
         if stamp_ms != UNSTAMPED:
             self._advance(stamp_ms)
-        whole = self._watched.settle(list(zip(watches[::2], watches[1::2], strict=True)))
+        unchanged = self._watched.settle(list(zip(watches[::2], watches[1::2], strict=True)))
         if not self._watched:
             self._first = self._quick
-        if not whole:
+        if not unchanged:
             return None
-        answers: list[Result] = []
+        replies: list[Result] = []
         size = 0
         for command in commands:
-            answer = self._perform(_decode(command))
-            size += size_of_result(answer)
-            answers.append(answer if size <= MAX_REPLY_BYTES else _ANSWERS_TOO_LONG)
-        return answers
+            reply = self._perform(_decode(command))
+            size += size_of_result(reply)
+            replies.append(reply if size <= MAX_REPLY_BYTES else _ANSWERS_TOO_LONG)
+        return replies
 
     def _advance(self, stamp_ms: int) -> None:
         """Advances log time, and expires sessions and keys."""
@@ -269,15 +271,17 @@ class KeyValueStore:
         return int(self._sessions.close(session, user[0] if user else ""))
 
     def _request(self, args: list[Any]) -> Result:
-        """Applies a write once for each number of a session (thesis, section 6.3)."""
+        """Executes a REQ: applies its write unless the session has cached a reply for that number (thesis,
+        6.3).
+        """
         _, session, number, command, *user, stamp_ms = args
         sessions = self._sessions
         self._advance(stamp_ms)
-        # A transaction that is sent again has watched its keys again, under other indexes.
+        # A retried transaction has watched its keys again under new indexes, so only its commands count.
         fingerprint = fingerprint_of(command if command[1] != _EXEC else _encode(_decode(command)[2]))
-        kept = sessions.recall(session, user[0] if user else "", number, fingerprint)
-        if not isinstance(kept, New):
-            return kept
+        cached = sessions.recall(session, user[0] if user else "", number, fingerprint)
+        if not isinstance(cached, New):
+            return cached
         reply = self._perform(_decode(command))
         sessions.keep(session, number, fingerprint, reply)
         return reply

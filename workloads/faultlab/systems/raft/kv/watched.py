@@ -1,12 +1,12 @@
 """Keys that clients watch before a transaction (WATCH), as part of the replicated state.
 
-WATCH is an entry of the log, and its index is what the client's member remembers. A transaction names the
-keys that it watched with those indexes, and happens only if no entry behind them has changed one. The watched
-keys and their last changes are replicated, so watches survive leader changes.
+WATCH is an entry of the log, and the client's member remembers its index. A transaction lists its watched
+keys with these indexes, and runs only if no later entry has changed any of the keys. The watched keys and
+their last changes are replicated, so watches survive leader changes.
 
-A watch ends with its transaction, or when its client gives it up or leaves. One whose member has died with
-it stays until MAX_WATCHED_KEYS others, or MAX_WATCHED_BYTES, have come. Then it is forgotten, and its
-transaction, should it come after all, does not happen: clients of optimistic transactions try again anyway.
+A watch ends with its transaction, or when its client unwatches or disconnects. If the client's member dies,
+the watch stays until newer ones exceed MAX_WATCHED_KEYS or MAX_WATCHED_BYTES. It is then evicted, and its
+transaction aborts if it still arrives. That is safe, because clients retry optimistic transactions anyway.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -32,7 +32,7 @@ class WatchedKeys:
         return key in self._keys
 
     def watch(self, keys: Iterable[bytes], index: int) -> None:
-        """The entry at `index` begins to watch them."""
+        """Adds a watcher to each key, for the WATCH entry at `index`."""
         for key in dict.fromkeys(keys):
             watchers, changed = self._forget(key) or (0, index)
             self._keys[key] = watchers + 1, changed
@@ -41,21 +41,24 @@ class WatchedKeys:
             self._forget(next(iter(self._keys)))
 
     def changed(self, key: bytes, index: int) -> None:
-        """The entry at `index` has changed a key that is watched."""
+        """Records that the entry at `index` changed a watched key."""
         self._keys[key] = self._keys[key][0], index
 
     def settle(self, watches: Sequence[tuple[bytes, int]]) -> bool:
-        """Ends these watches, each a key and the index of its WATCH; whether none of the keys has changed."""
-        whole = True
+        """Ends watches, each given as (key, index of its WATCH); returns whether all keys are unchanged."""
+        unchanged = True
         for key, index in watches:
-            found = self._keys.get(key)
-            if found is None or found[1] > index:
-                whole = False
-            if found is not None and found[0] > 1:
-                self._keys[key] = found[0] - 1, found[1]
+            if key not in self._keys:
+                unchanged = False  # The watch was evicted, so a change may have been missed.
+                continue
+            watchers, changed_at = self._keys[key]
+            if changed_at > index:
+                unchanged = False
+            if watchers > 1:
+                self._keys[key] = watchers - 1, changed_at
             else:
                 self._forget(key)
-        return whole
+        return unchanged
 
     def freeze(self) -> dict[bytes, tuple[int, int]]:
         """Returns a copy for a snapshot."""

@@ -22,7 +22,10 @@ from faultlab.systems.raft.node.version_gate import VersionGate
 
 
 class Changes:
-    """One member's membership changes. Requests are forgotten with the leadership, so callers repeat them."""
+    """Drives a leader's membership change.
+
+    The goal is forgotten with the leadership, so callers repeat it.
+    """
 
     def __init__(
         self,
@@ -34,8 +37,11 @@ class Changes:
         time: Callable[[], float],
         gate: VersionGate,
     ) -> None:
-        """`is_reachable(id)`: there is a connection to it. `wake()`: the core was asked for something.
-        `time()`: in seconds, never going back."""
+        """Takes three callbacks from the node.
+
+        `is_reachable(id)` returns whether there is a connection to a member. `wake()` is called after the
+        core was given work. `time()` returns monotonic seconds.
+        """
         self._core = core
         self._member_id = member_id
         self._priorities = config.priorities
@@ -49,8 +55,10 @@ class Changes:
         """The earliest time of the next transfer for a membership change; each transfer stalls clients."""
 
     def want(self, goal: Goal) -> Step:
-        """Takes a goal in place of any before, and the first step towards it; one that is Blocked is
-        forgotten. Leaders only."""
+        """Replaces the goal, and takes and returns the next step towards it. Call it only on a leader.
+
+        A goal that is Blocked or Reached is not kept.
+        """
         step = self._step(goal)
         self._goal = None if isinstance(step, Reached | Blocked) else goal
         return step
@@ -65,22 +73,26 @@ class Changes:
             self.want(self._goal)
 
     def hand_over(self, candidates: Collection[NodeId] | None = None) -> NodeId | None:
-        """Begins to transfer the leadership to the best of these voters (None: of all) that can be reached;
-        returns the target, or None. Raises Busy while it is being transferred to another."""
+        """Starts to transfer the leadership to the best reachable candidate, by default among all voters.
+
+        Returns the target, or None if there is none. Raises Busy during a transfer to another member.
+        """
         core = self._core
         voters = core.configuration.voters if candidates is None else candidates
-        there = [voter for voter in voters if voter != self._member_id and self._is_reachable(voter)]
-        to = choose_successor(there, core.progress, self._priorities)
+        reachable = [voter for voter in voters if voter != self._member_id and self._is_reachable(voter)]
+        to = choose_successor(reachable, core.progress, self._priorities)
         if to is not None:
             core.transfer(to)
             self._wake()
         return to
 
     def voter_named(self, name: str) -> NodeId | None:
-        """The id of the voter of that name."""
-        return next((i for i in self._core.configuration.voters if name_of(i) == name), None)
+        """Returns the id of the voter with this name, or None."""
+        return next((voter for voter in self._core.configuration.voters if name_of(voter) == name), None)
 
     def _step(self, goal: Goal) -> Step:
+        """Plans the next step towards the goal, carries it out, and returns what the change is
+        waiting for."""
         core, outdated = self._core, self._gate.outdated
         step = next_step(
             goal,
@@ -106,7 +118,7 @@ class Changes:
         return step
 
     def _make_way(self, step: HandOver) -> Step:
-        """Hands over so that the members can change, unless that came to nothing a short while ago."""
+        """Transfers the leadership so that the membership can change, unless a transfer failed recently."""
         if not self._core.transferring:
             now_s = self._time()
             if now_s < self._rest_until_s:

@@ -42,12 +42,12 @@ _WORDS_OF_A_LEADER: Final[dict[str, tuple[Weight, str]]] = {
 
 
 class EventReporter:
-    """Turns what happens into `MemberEvent`s.
+    """Records a member's events as `MemberEvent`s.
 
-    `Applied` checkpoints are emitted at indexes that are multiples of a stride, never by time, so that
-    members report the same ones. The stride doubles when checkpoints come more often than every 50 ms and
-    halves when less often than every 500 ms, and is always a power of two: members with different strides
-    share the multiples of the larger.
+    `Applied` checkpoints are emitted at indexes that are multiples of a stride, never by time, so that all
+    members report the same indexes. The stride doubles if checkpoints are less than 50 ms apart, and halves
+    if they are more than 500 ms apart. It is always a power of two, so members with different strides share
+    the multiples of the larger one.
     """
 
     def __init__(self, member: str, clock: Clock, tick_s: float, incarnation: str) -> None:
@@ -60,24 +60,22 @@ class EventReporter:
         self.stride = MIN_STRIDE
         self._last_checkpoint_ns = 0
         self._leads = False
-        """It was elected, and has not reported stepping down since."""
+        """Whether this member was elected and has not reported stepping down since."""
 
     def started(self, term: int, detail: str) -> None:
-        """Reports the start of the process."""
         self._add("Started", term, detail=detail)
 
     def core(self, event: CoreEvent) -> None:
-        """Reports an event of the core."""
         detail = event.detail
         if event.ticks is not None:
             detail = f"{detail} for {event.ticks * self._tick_s * 1000:.0f} ms"
-        words = _WORDS_OF_A_LEADER.get(event.type) if self._leads else None
-        self._leads = event.type == "LeaderElected" or (self._leads and words is None)
+        template = _WORDS_OF_A_LEADER.get(event.type) if self._leads else None
+        self._leads = event.type == "LeaderElected" or (self._leads and template is None)
         campaign = Campaign(event.detail) if event.type == "ElectionStarted" and event.detail else None
         self._add(
             event.type,
             event.term,
-            words,
+            template,
             role=event.role,
             leader=None if event.leader is None else name_of(event.leader),
             index=event.index,
@@ -90,7 +88,10 @@ class EventReporter:
         self._add("SnapshotTaken", meta.term, index=meta.index, detail=detail)
 
     def checkpoint(self, store: KeyValueStore) -> None:
-        """Called after each applied entry whose index is a multiple of `stride`."""
+        """Reports the store's digest, and adapts the stride.
+
+        Call it at each index that is a multiple of `stride`.
+        """
         now_ns = self._clock.monotonic_ns()
         since_ns = now_ns - self._last_checkpoint_ns
         self._last_checkpoint_ns = now_ns

@@ -1,8 +1,8 @@
-"""Drives key expiry: the leader writes the time into the log once a deadline is reached.
+"""Drives key expiry: the leader writes the time into the log once a key's deadline is reached.
 
-Members read no clock, so only a timestamped entry expires a key (sessions.py). If there is none, the leader
-appends a TICK: before the requests that it is about to serve, or within one timer tick. Without a leader
-nothing expires.
+The state machine reads no clock, so only a timestamped entry can expire a key (sessions.py). When a key is
+due, the leader appends a TICK entry before the requests that it is about to serve, or else within one timer
+tick. Without a leader nothing expires.
 """
 
 from collections.abc import Callable
@@ -34,17 +34,17 @@ class Deadlines:
         return stamp(_TICK, now_ms)
 
     def proposed(self, index: int, term: int) -> None:
-        """Records the log position of the command that `tick` returned."""
+        """Records the log position of the command that `make_tick_if_due` returned."""
         self._index, self._term = index, term
 
     @property
     def awaited(self) -> int:
-        """The index of a TICK that is under way, which reads are to wait for; 0 without one."""
-        under_way = self._index > self._store.applied_index and self._term == self._core.term
-        return self._index if under_way else 0
+        """The index of a TICK that is proposed but not applied, which reads must wait for; otherwise 0."""
+        is_pending = self._index > self._store.applied_index and self._term == self._core.term
+        return self._index if is_pending else 0
 
     def are_due(self) -> bool:
-        """Whether this leader must propose a TICK though nobody asks for anything."""
+        """Returns whether this member leads and must propose a TICK even without any request."""
         store = self._store
         return (
             store.expiring > 0

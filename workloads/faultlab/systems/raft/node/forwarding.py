@@ -1,8 +1,8 @@
-"""Requests that a follower passes on to the leader, and the leader's answers.
+"""Forwards requests from a follower to the leader, and the leader's replies back.
 
-One frame carries all requests of one turn of the loop, one frame all answers of one. A request goes out at
-most once. If no answer arrives, a write gets `-UNKNOWN` because the leader may have proposed it, and a read
-gets `-NOTLEADER`. A request that was never sent gets `-NOTLEADER` or `-BUSY`.
+One frame carries all requests, or all replies, of one iteration of the event loop. A request is sent at most
+once. If no reply arrives, a write gets `-UNKNOWN` because the leader may have proposed it, and a read gets
+`-NOTLEADER`. A request that was never sent gets `-NOTLEADER` or `-BUSY`.
 """
 
 from collections.abc import Callable, Mapping
@@ -21,9 +21,9 @@ REQUEST_CHANNEL = 17
 ANSWER_CHANNEL = 18
 
 MAX_OUTSTANDING = 16_384
-"""Requests passed on and not answered; more are refused with -BUSY."""
+"""The limit on forwarded requests without a reply. Further requests are refused with -BUSY."""
 MAX_FRAME_REQUEST_BYTES = 8 * 1024 * 1024
-"""Requests beyond that go in a further frame."""
+"""The limit on the commands in one frame. Further requests go into another frame."""
 
 _BUSY = error_line(f"BUSY {MAX_OUTSTANDING} requests wait for the leader; nothing happened, try again later")
 _LOST_WRITE = error_line(
@@ -33,7 +33,7 @@ _LOST_READ = error_line("NOTLEADER the leader was lost before it answered the re
 
 Request = tuple[Kind, bytes, Slot]
 _Encoded: TypeAlias = tuple[int, Result, int | None] | tuple[int, Result, int | None, str]
-"""An `_Answer` as it is sent."""
+"""The tuple form in which a `_Reply` is sent."""
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode_requests = msgspec.msgpack.Decoder(tuple[int, list[bytes]]).decode
@@ -45,7 +45,7 @@ class _Answer(msgspec.Struct, array_like=True, gc=False):
     request_id: int
     result: Any
     term: int | None
-    """None where nobody proposed or served it as leader."""
+    """The term of the leader that proposed or served the request; None if no leader did."""
     member: str | None = None
     """The member that replied; omitted in the usual case that it also sent the frame."""
 
@@ -54,6 +54,8 @@ _decode_answers = msgspec.msgpack.Decoder(list[_Answer]).decode
 
 
 class _Outstanding(msgspec.Struct):
+    """A forwarded request that waits for its reply."""
+
     kind: Kind
     slot: Slot
     leader: str
@@ -61,7 +63,7 @@ class _Outstanding(msgspec.Struct):
 
 
 class Forwarder:
-    """The follower's side."""
+    """Forwards a follower's requests to the leader, and passes the replies to the waiting clients."""
 
     def __init__(self, links: Mapping[str, Link], after_id: int = 0) -> None:
         """Request ids start after `after_id`. They must differ across restarts, or a late reply would be
@@ -74,7 +76,7 @@ class Forwarder:
         return len(self._outstanding)
 
     def forward(self, leader: str, requests: list[Request], deadline_s: float) -> None:
-        """Passes requests on to `leader`; each is answered by `deadline_s` at the latest."""
+        """Sends requests to `leader`. Each request's slot is resolved by `deadline_s` at the latest."""
         if len(self._outstanding) + len(requests) > MAX_OUTSTANDING:
             _resolve(requests, _BUSY)
             return
@@ -90,28 +92,34 @@ class Forwarder:
                 self._outstanding[self._last_id] = _Outstanding(kind, slot, leader, deadline_s)
 
     def answered(self, leader: str, payload: bytes) -> None:
-        """A frame of answers from `leader`; raises ProtocolError."""
+        """Resolves the requests that a frame of replies from `leader` is for; raises ProtocolError if
+        malformed.
+        """
         try:
-            answers = _decode_answers(payload)
+            replies = _decode_answers(payload)
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
             raise ProtocolError(f"malformed answers: {error}") from error
-        for answer in answers:
-            request_id, term = answer.request_id, answer.term
-            if not is_result(answer.result):
+        for reply in replies:
+            request_id, term = reply.request_id, reply.term
+            if not is_result(reply.result):
                 raise ProtocolError(f"the answer to request {request_id} is not a valid reply")
             waiting = self._outstanding.get(request_id)
             if waiting is not None and waiting.leader == leader:
                 del self._outstanding[request_id]
-                member = None if term is None else answer.member or name_of(leader)
-                waiting.slot.resolve(answer.result, member, term)
+                member = None if term is None else reply.member or name_of(leader)
+                waiting.slot.resolve(reply.result, member, term)
 
     def lost(self, leader: str) -> None:
         """Fails the requests sent to `leader`, whose connection was lost."""
-        self._give_up([i for i, waiting in self._outstanding.items() if waiting.leader == leader])
+        self._give_up(
+            [request_id for request_id, waiting in self._outstanding.items() if waiting.leader == leader]
+        )
 
     def expire(self, now_s: float) -> None:
         """Fails the requests that have timed out."""
-        self._give_up([i for i, waiting in self._outstanding.items() if waiting.deadline_s <= now_s])
+        self._give_up(
+            [request_id for request_id, waiting in self._outstanding.items() if waiting.deadline_s <= now_s]
+        )
 
     def abandon(self) -> None:
         """Fails all pending requests at shutdown."""
@@ -142,7 +150,7 @@ def _kind_of(command: bytes) -> Kind:
 
 
 class ForwardReceiver:
-    """The leader's side."""
+    """Receives forwarded requests on the leader, and sends their replies back."""
 
     def __init__(
         self,
@@ -152,8 +160,11 @@ class ForwardReceiver:
         submit: Callable[[Kind, bytes, Slot], None],
         kind_of: Callable[[bytes], Kind] = _kind_of,
     ) -> None:
-        """`member`: this one's name. `submit` takes a request as if from a client, but passes it on only if
-        the leadership has just moved elsewhere. `kind_of` raises ValueError for what is none."""
+        """Creates the receiver of the member with the name `member`.
+
+        `submit` handles a request like a client's, but forwards it again only if the leadership has just
+        moved. `kind_of` classifies a command as read or write, and raises ValueError for an invalid command.
+        """
         self._kind_of = kind_of
         self._member = member
         self._links = links
@@ -162,7 +173,7 @@ class ForwardReceiver:
         self._answers: dict[str, list[_Encoded]] = {}
 
     def requested(self, peer: str, payload: bytes) -> None:
-        """A frame of requests from `peer`; raises ProtocolError."""
+        """Submits the requests in a frame from `peer`; raises ProtocolError if the frame is malformed."""
         try:
             request_id, commands = _decode_requests(payload)
             kinds = list(map(self._kind_of, commands))
@@ -175,28 +186,28 @@ class ForwardReceiver:
     def answer(
         self, peer: str, request_id: int, result: Result, member: str | None, term: int | None
     ) -> None:
-        """Sends an answer with the others of this turn. What cannot be sent the follower gives up in time."""
+        """Queues a reply for the end of this loop iteration. If it cannot be sent, the follower times out."""
         if not self._answers:
             self._scheduler.call_soon(self._flush)
-        answers = self._answers.setdefault(peer, [])
+        replies = self._answers.setdefault(peer, [])
         if member == self._member:
-            answers.append((request_id, result, term))
+            replies.append((request_id, result, term))
         elif member is None:
-            answers.append((request_id, result, None))
+            replies.append((request_id, result, None))
         else:
-            answers.append((request_id, result, term, member))
+            replies.append((request_id, result, term, member))
 
     def _flush(self) -> None:
-        for peer, answers in self._answers.items():
+        for peer, replies in self._answers.items():
             link = self._links.get(peer)
             if link is not None:
-                for payload in _answer_frames(answers):
+                for payload in _answer_frames(replies):
                     link.send_request(ANSWER_CHANNEL, payload)
         self._answers = {}
 
 
 def _answer_frames(answers: list[_Encoded]) -> list[bytes]:
-    """One frame, or more where many large values would make it too long."""
+    """Encodes replies as one frame, or as several if one would exceed `MAX_FRAME_REQUEST_BYTES`."""
     payload = _encode(answers)
     if len(payload) <= MAX_FRAME_REQUEST_BYTES or len(answers) == 1:
         return [payload]
@@ -205,6 +216,7 @@ def _answer_frames(answers: list[_Encoded]) -> list[bytes]:
 
 
 def _chunks(requests: list[Request]) -> list[list[Request]]:
+    """Splits requests into batches of at most `MAX_FRAME_REQUEST_BYTES`, but at least one request each."""
     chunks: list[list[Request]] = [[]]
     size = 0
     for request in requests:
@@ -217,6 +229,7 @@ def _chunks(requests: list[Request]) -> list[list[Request]]:
 
 
 def _not_sent(leader: str, link: Link | None) -> str:
+    """Returns the error reply for a request that could not be sent to the leader."""
     name = name_of(leader)
     if link is not None and link.connected:
         return error_line(

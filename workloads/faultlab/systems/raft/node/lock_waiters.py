@@ -2,8 +2,8 @@
 
 A queue is a set whose entries are in log order. An entry is live while the key `NAME:ENTRY` exists
 (`faultlab.locks.raft`). The command reads only what this member has applied and adds nothing to the log, so
-members of different versions need not agree on it. Applied state may be old, but it is committed, and nobody
-can ever get ahead of an entry that was first at some index.
+members of different versions need not agree on it. Applied state may be old, but it is committed, and no
+other entry can ever overtake an entry that was first at some index.
 """
 
 from itertools import islice
@@ -32,7 +32,7 @@ PREFIX: Final = b"\xc1"
 MAX_WAIT_MS: Final = 10_000
 MAX_WAITERS: Final = 4096
 MAX_NAME_BYTES: Final = 4096
-"""For the name and the entry together."""
+"""The limit on the lock's name and the entry together."""
 MAX_EXPIRED: Final = 64
 """Entries examined at the head of a queue. If all have expired, any waiter is woken to remove them."""
 
@@ -66,10 +66,10 @@ class LockWaiters:
         self._scheduler = scheduler
         self._queues: dict[bytes, dict[bytes, _Waiter]] = {}
         self.count = 0
-        """How many are blocked."""
+        """The number of blocked clients."""
 
     def add(self, command: bytes, slot: Slot) -> None:
-        """Takes a prepared LOCKWAIT. It replaces an earlier one for the same entry."""
+        """Blocks the client of a prepared LOCKWAIT, replacing any earlier waiter for the same entry."""
         name, entry, timeout_ms = msgspec.msgpack.decode(command[len(PREFIX) :])
         if entry in self._queues.get(name, ()):
             self._answer(name, entry, None)
@@ -81,17 +81,18 @@ class LockWaiters:
         self._wake_first(name)
 
     def wake(self) -> None:
-        """Answers whoever has reached the head of a queue; call it after applying entries."""
+        """Replies to each client that has reached the head of its queue. Call it after applying entries."""
         for name in tuple(self._queues):
             self._wake_first(name)
 
     def expire(self, now_s: float) -> None:
-        """Answers nil to those whose timeout has passed."""
+        """Replies nil to the clients whose timeout has passed."""
         for name, waiters in tuple(self._queues.items()):
             for entry in [entry for entry, waiter in waiters.items() if waiter.deadline_s <= now_s]:
                 self._answer(name, entry, None)
 
     def _wake_first(self, name: bytes) -> None:
+        """Wakes the waiter of the first live entry, or any waiter if only expired entries were found."""
         waiters, expired = self._queues[name], list[bytes]()
         for entry in islice(self._store.members(name), MAX_EXPIRED):
             if self._store.value(name + b":" + entry) is not None:

@@ -1,18 +1,17 @@
 """Plans the next step towards the desired membership (thesis, chapter 4).
 
-Level-triggered: `next_step` compares what is wanted with the configuration as it is, so a leader that is
-asked in the middle of a change continues it, even if another leader began it. The steps, each of which waits
-until the one before is committed:
+The planning is level-triggered: `plan_next_step` compares the goal with the current configuration. So a
+leader can continue a change that another leader began. Each step waits until the previous one is committed:
 
 1. Remove the members that lost their data, so that a configuration never has two ids of one name.
-2. Add the missing names as learners, under ids that were never used (`name#N`, N being the index of the
-   entry that adds them). Learners get the log and decide nothing (4.2.1).
-3. Once they have caught up, one joint change (4.3) gives them votes and removes the unwanted voters. An
-   unwanted leader hands over first (4.2.2), so that clients wait for no election. The change begins only when
-   a majority of the new voters is reachable: from then on nothing is decided without them, not even the way
-   back.
-4. Change the addresses of voters, one at a time, and only while the others are a majority without it. So an
-   address at which nobody answers cuts off one member, and can be corrected.
+2. Add the missing names as learners, under ids that were never used (`name#N`, where N is the index of the
+   entry that adds them). Learners receive the log but do not vote (4.2.1).
+3. Once the learners have caught up, one joint change (4.3) promotes them and removes the unwanted voters. An
+   unwanted leader transfers its leadership first (4.2.2), so that clients do not wait for an election. The
+   change begins only when a majority of the new voters is reachable, because from then on nothing can be
+   decided without them, not even a rollback.
+4. Change the addresses of voters, one at a time, and only while the others are a majority without that voter.
+   A wrong address then cuts off only one member, and can be corrected.
 """
 
 import re
@@ -33,19 +32,19 @@ _MAX_PORT = 65535
 
 
 class Propose(msgspec.Struct, frozen=True):
-    """Propose this configuration; where its voters are others, the core goes through a joint one."""
+    """The step of proposing a configuration. If its voters differ, the core goes through joint consensus."""
 
     configuration: Configuration
 
 
 class HandOver(msgspec.Struct, frozen=True):
-    """Transfer the leadership to one of these; the next leader continues."""
+    """The step of transferring the leadership to one of `candidates`, which then continues the change."""
 
     candidates: tuple[NodeId, ...]
 
 
 class Wait(msgspec.Struct, frozen=True):
-    """Nothing to be done until something else has happened."""
+    """No step is possible yet. `reason` completes the phrase "waiting for ..."."""
 
     reason: str
 
@@ -56,22 +55,26 @@ class Blocked(Wait, frozen=True):
 
 
 class Reached(msgspec.Struct, frozen=True):
-    """The configuration is as wanted."""
+    """The configuration matches the goal."""
 
 
 Step: TypeAlias = Propose | HandOver | Wait | Reached
 
 
 class Goal(msgspec.Struct, frozen=True):
-    """The voters wanted, by name, and ids that must go even though their name is wanted."""
+    """The desired voters by name, and the ids to remove even though their name is desired."""
 
     members: Mapping[str, PeerAddress]
     replace: frozenset[NodeId]
 
     @classmethod
     def of(cls, request: MembershipRequest) -> "Goal":
-        """Raises ValueError for a set of members that no cluster can have, or addresses that nobody can dial:
-        a configuration counts as soon as it is in the log, so members would never find each other again."""
+        """Builds a goal; raises ValueError for an invalid set of members or an address that cannot be
+        dialled.
+
+        A configuration takes effect as soon as it is in the log, so with bad addresses the members would
+        never find each other again.
+        """
         names = [peer.name for peer in request.members]
         if not 1 <= len(names) <= MAX_MEMBERS:
             raise ValueError(f"members: {len(names)} of them; a cluster has 1 to {MAX_MEMBERS}")
@@ -97,19 +100,19 @@ def next_step(
 ) -> Step:
     """Returns the leader's next step from the `current` configuration towards the goal.
 
-    `pending` says that `current` is not committed yet. `reachable` are those who follow the leader closely,
-    and `next_index` is the index of its next entry.
+    `pending` says that `current` is not committed yet. `caught_up` are the learners that may be promoted,
+    `reachable` the members that keep up with the leader, and `next_index` is the index of its next entry.
     """
     if current.joint:
         return Wait("the joint configuration to be left")
     if pending:
         return Wait("the configuration to be committed")
-    there = {leader, *reachable}
+    available = {leader, *reachable}
     ids = {*current.voters, *current.learners}
-    unwanted = {i for i in ids if name_of(i) not in goal.members}
-    gone = (ids & goal.replace) | (unwanted & set(current.learners))
-    if gone:
-        return _remove(current, leader, gone, there)
+    unwanted = {node for node in ids if name_of(node) not in goal.members}
+    to_remove = (ids & goal.replace) | (unwanted & set(current.learners))
+    if to_remove:
+        return _remove(current, leader, to_remove, available)
     missing = goal.members.keys() - map(name_of, ids)
     if missing:
         added = {id_at(name, next_index): address_of(goal.members[name]) for name in sorted(missing)}
@@ -117,29 +120,29 @@ def next_step(
     moved = _moved(goal, current)
     if step := _prepare_learners(current, moved, caught_up):
         return step
-    voters = (*(i for i in current.voters if i not in unwanted), *current.learners)
+    voters = (*(node for node in current.voters if node not in unwanted), *current.learners)
     if set(voters) != set(current.voters):
-        return _give_votes(current, leader, voters, (), there)
-    return _move(current, moved, there) if moved else Reached()
+        return _give_votes(current, leader, voters, (), available)
+    return _move(current, moved, available) if moved else Reached()
 
 
 def _prepare_learners(
     current: Configuration, moved: Mapping[NodeId, Address], caught_up: Collection[NodeId]
 ) -> Step | None:
     """Corrects the learners' addresses, and then waits for them to catch up. None once they may vote."""
-    addresses = {i: address for i, address in moved.items() if i in current.learners}
+    addresses = {node: address for node, address in moved.items() if node in current.learners}
     if addresses:
         return Propose(_with(current, current.voters, current.learners, addresses))
-    behind = [i for i in current.learners if i not in caught_up]
+    behind = [node for node in current.learners if node not in caught_up]
     if behind:
         return Wait(f"{', '.join(behind)} to catch up")
     return None
 
 
 def _remove(current: Configuration, leader: NodeId, gone: Set[NodeId], there: Set[NodeId]) -> Step:
-    """Takes ids out; the others decide alone from then on."""
-    voters = tuple(i for i in current.voters if i not in gone)
-    learners = tuple(i for i in current.learners if i not in gone)
+    """Returns the step that removes the ids in `to_remove`."""
+    voters = tuple(node for node in current.voters if node not in gone)
+    learners = tuple(node for node in current.learners if node not in gone)
     if not voters:
         return Wait(f"a voter besides {', '.join(sorted(gone))}: no voter would be left")
     if voters == current.voters:
@@ -154,21 +157,21 @@ def _give_votes(
     learners: tuple[NodeId, ...],
     there: Set[NodeId],
 ) -> Step:
-    """Changes the voters to exactly `voters`."""
+    """Returns the next step towards having exactly `voters` as voters."""
     if not _can_decide(voters, there):
-        missing = _names(i for i in voters if i not in there)
-        who = _names(voters) if len(voters) == 1 else f"a majority of {_names(voters)}"
-        return Blocked(f"{who} to be reachable and to keep up (missing: {missing})")
+        missing = _names(node for node in voters if node not in there)
+        needed = _names(voters) if len(voters) == 1 else f"a majority of {_names(voters)}"
+        return Blocked(f"{needed} to be reachable and to keep up (missing: {missing})")
     if leader not in voters:
-        heirs = tuple(i for i in voters if i in current.voters and i in there)
-        if heirs:
-            return HandOver(heirs)
-        voters = (leader, *voters)  # only new ones could take over: they get their votes before it goes
+        successors = tuple(node for node in voters if node in current.voters and node in there)
+        if successors:
+            return HandOver(successors)
+        voters = (leader, *voters)  # Only learners could take over, so they are promoted first.
     return Propose(_with(current, voters, learners, {}))
 
 
 def _can_decide(voters: Collection[NodeId], there: Set[NodeId]) -> bool:
-    """Whether the reachable members are a majority of the voters."""
+    """Returns whether the available members are a majority of the voters."""
     return len(there & set(voters)) >= majority(len(voters))
 
 
@@ -177,14 +180,14 @@ def _names(ids: Iterable[NodeId]) -> str:
 
 
 def _moved(goal: Goal, current: Configuration) -> dict[NodeId, Address]:
-    """The addresses that have to change."""
-    wanted = {i: goal.members.get(name_of(i)) for i in current.members}
-    addresses = {i: address_of(peer) for i, peer in wanted.items() if peer is not None}
-    return {i: address for i, address in addresses.items() if current.addresses.get(i) != address}
+    """Returns the goal's address for each member whose current address differs."""
+    peers = {node: goal.members.get(name_of(node)) for node in current.members}
+    addresses = {node: address_of(peer) for node, peer in peers.items() if peer is not None}
+    return {node: address for node, address in addresses.items() if current.addresses.get(node) != address}
 
 
 def _move(current: Configuration, moved: Mapping[NodeId, Address], there: Set[NodeId]) -> Step:
-    """Changes the address of the first voter that the others can do without."""
+    """Returns the step that changes the address of the first voter that the others can do without."""
     for member_id in sorted(moved):
         if _can_decide(current.voters, there - {member_id}) or current.voters == (member_id,):
             return Propose(_with(current, current.voters, (), {member_id: moved[member_id]}))
@@ -198,8 +201,13 @@ def _with(
     addresses: Mapping[NodeId, Address],
 ) -> Configuration:
     """Builds a configuration of these members, with `addresses` overriding the current ones."""
-    found = {**current.addresses, **addresses}
-    return Configuration(voters, (), learners, {i: found[i] for i in (*voters, *learners) if i in found})
+    all_addresses = {**current.addresses, **addresses}
+    return Configuration(
+        voters,
+        (),
+        learners,
+        {node: all_addresses[node] for node in (*voters, *learners) if node in all_addresses},
+    )
 
 
 def address_of(peer: PeerAddress) -> Address:
@@ -209,35 +217,33 @@ def address_of(peer: PeerAddress) -> Address:
 
 def check_addresses(members: Iterable[PeerAddress]) -> None:
     """Raises ValueError for an address that cannot be dialled, or for a duplicate."""
-    places: Counter[tuple[str, int]] = Counter()
+    endpoints: Counter[tuple[str, int]] = Counter()
     for peer in members:
         if _HOST.fullmatch(peer.host) is None:
             raise ValueError(
                 f"members: {peer.name} has the host {peer.host!r}; give a name or address to dial"
             )
         ports = {"clientPort": peer.client_port, "peerPort": peer.peer_port, "adminPort": peer.admin_port}
-        for which, port in ports.items():
+        for field, port in ports.items():
             if not 1 <= port <= _MAX_PORT:
-                raise ValueError(f"members: {peer.name} has {which} {port}; a port is 1 to {_MAX_PORT}")
-            places[peer.host, port] += 1
-    twice = [host_port(host, port) for (host, port), count in places.items() if count > 1]
-    if twice:
-        raise ValueError(f"members: {', '.join(twice)} is given twice; each address must be unique")
+                raise ValueError(f"members: {peer.name} has {field} {port}; a port is 1 to {_MAX_PORT}")
+            endpoints[peer.host, port] += 1
+    duplicates = [host_port(host, port) for (host, port), count in endpoints.items() if count > 1]
+    if duplicates:
+        raise ValueError(f"members: {', '.join(duplicates)} is given twice; each address must be unique")
 
 
 def choose_successor(
     candidates: Iterable[NodeId], progress: Mapping[NodeId, PeerProgress], priorities: Mapping[str, int]
 ) -> NodeId | None:
-    """Chooses the next leader among up-to-date followers: highest priority first, then smallest lag. Returns
-    None if there is none."""
-    known = [(i, progress[i]) for i in candidates if i in progress and not progress[i].learner]
-    if not known:
-        return None
-    return max(
-        known,
-        key=lambda item: (
-            item[1].state == "replicate",
-            priorities.get(name_of(item[0]), 0),
-            item[1].match_index,
-        ),
-    )[0]
+    """Returns the best next leader among the candidates that are voters, or None if there is none.
+
+    Prefers followers that are replicating, then the highest priority, then the smallest lag.
+    """
+    voters = [node for node in candidates if node in progress and not progress[node].learner]
+
+    def rank(node: NodeId) -> tuple[bool, int, int]:
+        peer = progress[node]
+        return peer.state == "replicate", priorities.get(name_of(node), 0), peer.match_index
+
+    return max(voters, key=rank, default=None)

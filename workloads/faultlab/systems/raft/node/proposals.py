@@ -1,13 +1,13 @@
-"""Tracks proposed writes until their clients are answered.
+"""Tracks proposed writes until their clients have a reply.
 
 The replies that a client can get, and why each is correct:
 
-- its result, once the entry applied at the proposal's index has the proposal's term;
-- `-NOTLEADER`, definite, once an entry of another term is applied there: an index is decided once, so the
-  proposal will never be (paper, 5.3, log matching);
-- `-UNKNOWN` once a bounded time has passed: another leader may still commit it, or not.
+- the write's result, once the entry applied at the proposal's index has the proposal's term;
+- `-NOTLEADER`, a definite failure, once an entry of another term is applied there. An index is decided only
+  once, so the proposal can never commit (paper, 5.3, log matching);
+- `-UNKNOWN` after a timeout, because another leader may or may not still commit the write.
 
-Losing leadership alone decides nothing, so it answers nobody.
+Losing the leadership decides nothing by itself, so it causes no reply.
 """
 
 from collections.abc import Sequence
@@ -18,7 +18,7 @@ from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Slot
 
 MAX_PROPOSALS = 65_536
-"""Waiting at once; a batch that would go beyond is refused with -BUSY."""
+"""The limit on pending proposals. A batch that would exceed it is refused with -BUSY."""
 
 REPLACED = error_line(
     "NOTLEADER the write lost its place in the log to another leader's entry; nothing happened"
@@ -27,7 +27,7 @@ OUTCOME_UNKNOWN = error_line("UNKNOWN the write was not decided in time; it may 
 
 
 class Proposal(msgspec.Struct, gc=False):
-    """One write at one index. `older` waits for the same index, proposed in an earlier term."""
+    """A write that waits for its index to be applied. `older` is an earlier term's write at that index."""
 
     term: int
     slot: Slot
@@ -46,13 +46,13 @@ class Proposals:
         return len(self._by_index)
 
     def add(self, first_index: int, term: int, slots: Sequence[Slot], deadline_s: float) -> None:
-        """One batch, as `Raft.propose` placed it."""
+        """Tracks a batch of writes at the consecutive indexes that `Raft.propose` gave them."""
         by_index = self._by_index
         for index, slot in enumerate(slots, first_index):
             by_index[index] = Proposal(term, slot, deadline_s, by_index.pop(index, None))
 
     def applied(self, index: int, term: int, result: Result) -> None:
-        """The entry at `index` is decided: it has `term`, and applying it gave `result`."""
+        """Replies to the proposals at `index`, where an entry of `term` was applied with `result`."""
         proposal = self._by_index.pop(index, None)
         while proposal is not None:
             if proposal.term == term:

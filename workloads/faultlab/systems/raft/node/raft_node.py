@@ -1,12 +1,12 @@
 """Hosts one Raft core: carries out its Readys (ready.py) and connects it to client requests.
 
-All input of one scheduler turn (requests, messages, ticks, finished syncs) is collected and handled once, in
-`_turn`: one proposal for all writes, one round for all reads, one append per follower, and one disk write,
-batched while the previous one syncs (group commit).
+All input from one iteration of the event loop (requests, messages, ticks, finished syncs) is collected and
+handled together in `_process`. That makes one proposal for all writes, one round for all reads, one append
+per follower, and one disk write, which is batched while the previous one syncs (group commit).
 
 Clients get -BUSY at the limits on requests (requests.py), pending writes (proposals.py), unwritten bytes and
-log size (`_no_room`). The core limits what is in flight to each follower. Messages that pile up behind a
-stalled sync are dropped, which Raft tolerates.
+log size (`_explain_no_room`). The core limits what is in flight to each follower. Messages that pile up
+behind a stalled sync are dropped, which Raft tolerates.
 """
 
 import logging
@@ -55,13 +55,16 @@ MAX_WAITING_MESSAGES = 16_384
 _MAX_READYS_PER_TURN = 32
 _TICKS_PER_EXPIRY = 10
 _MUCH_UNDER_WAY = 8
-"""With more pending writes than this, a leader with a shared log batches requests until a sync ends."""
+"""A leader with a shared log and more pending writes than this batches requests until a sync ends."""
 _LITTLE_UNDER_WAY = 2
-"""With at most this many pending requests, a leader handles each response immediately."""
+"""A leader with at most this many pending requests handles each response immediately."""
 
 
 class RaftNode:
-    """Runs one core. `on_broken` is called when it must not continue."""
+    """Connects one Raft core to its storage, peers, clients and state machine.
+
+    `on_broken` is called with an error after which the member must exit.
+    """
 
     # Without slots, CPython 3.11 cannot optimize the method calls of an object with over 30 attributes.
     __slots__ = (
@@ -114,8 +117,11 @@ class RaftNode:
         on_vote: Callable[[], None] | None = None,
         expected_log_version: Callable[[NodeId], int] = lambda _peer: 0,
     ) -> None:
-        """`store` holds the state of the snapshot that `core` begins with. `on_vote()`: a configuration is
-        committed in which this member votes. `expected_log_version`: see `VersionGate`."""
+        """Creates the node. `store` must contain the state of the snapshot that `core` starts from.
+
+        `on_vote` is called once, when this member is a voter in a committed configuration. For
+        `expected_log_version` see `VersionGate`.
+        """
         self.core = core
         self.store = store
         member = name_of(member_id)
@@ -165,7 +171,7 @@ class RaftNode:
         self._follow_configuration()
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
-        """A request of a client of this member; answered within `requests.timeout_s` and a little."""
+        """Accepts a client's request. `slot` gets the reply within about `requests.timeout_s`."""
         if command.startswith(PREFIX):
             self._lock_waiters.add(command, slot)
         elif self._stale_reads and kind is Kind.READ:
@@ -176,7 +182,7 @@ class RaftNode:
             self._wake()
 
     def received(self, peer: NodeId, channel: int, payload: bytes) -> None:
-        """A frame from `peer`; raises ProtocolError."""
+        """Handles a frame from `peer`; raises ProtocolError if it is malformed."""
         if channel == RAFT_CHANNEL:
             self._step(peer, payload)
         elif channel == REQUEST_CHANNEL:
@@ -187,11 +193,11 @@ class RaftNode:
             raise ProtocolError(f"unknown channel {channel}")
 
     def disconnected(self, peer: NodeId) -> None:
-        """The link to `peer` is down, and what was sent last may be lost."""
+        """Fails the requests forwarded to `peer`, because the link to it is down and they may be lost."""
         self.forwarder.lost(peer)
 
     def process_ended(self, peer: NodeId) -> None:
-        """`peer` has closed its connection to this member: its process is gone, most likely."""
+        """Campaigns early if `peer` is the leader. It closed its connection, so it has probably exited."""
         if peer == self.core.leader and not self._stopped:
             try:
                 self.core.leader_gone()
@@ -234,7 +240,7 @@ class RaftNode:
             self._turn()
 
     def wake(self) -> None:
-        """Schedules a turn after an outside call to the core."""
+        """Schedules `_process`. Call it after calling the core from outside this class."""
         if not self._scheduled:
             self._wake()
 
@@ -252,6 +258,7 @@ class RaftNode:
             self._wake()
 
     def _step(self, peer: NodeId, payload: bytes) -> None:
+        """Passes a frame of Raft messages from `peer` to the core."""
         if self._stopped:
             return
         try:
@@ -271,8 +278,10 @@ class RaftNode:
                 self._wake()
 
     def _acts_at_once(self) -> bool:
-        """Whether to handle a message now instead of at the end of the turn. Under light load there is
-        nothing to batch, and waiting would be most of the latency."""
+        """Returns whether to process a message now instead of at the end of the loop iteration.
+
+        Under light load there is nothing to batch, and waiting would be most of the latency.
+        """
         if self.core.role == "leader":
             return len(self.proposals) + self.reads.reads <= _LITTLE_UNDER_WAY
         return not self._syncing
@@ -282,6 +291,7 @@ class RaftNode:
         self._scheduler.call_soon(self._turn)
 
     def _turn(self) -> None:
+        """Starts the queued requests, carries out the core's Readys, and starts a snapshot or sync if due."""
         self._scheduled = False
         if self._stopped:
             return
@@ -308,14 +318,17 @@ class RaftNode:
             self._caught(error)
 
     def _gathers_more(self) -> bool:
-        """Whether to hold requests until the sync under way has ended. With many groups each gets few
-        requests per turn, and every proposal costs a round trip to each follower."""
+        """Returns whether to hold requests back until the current sync has ended.
+
+        With many groups in one process, each gets few requests per loop iteration, and every proposal costs a
+        round trip to each follower.
+        """
         return self._shares_log and len(self.proposals) > _MUCH_UNDER_WAY
 
     def _caught(self, error: Exception) -> None:
-        """An exception out of the core or the state machine leaves them half-way, so the process must end.
+        """Stops the member, because an exception leaves the core or the state machine inconsistent.
 
-        A malformed message is the sender's fault and leaves the state intact: it is raised again.
+        A MalformedMessage is the sender's fault and leaves the state intact, so it is raised again instead.
         """
         if isinstance(error, MalformedMessage):
             raise error
@@ -326,7 +339,7 @@ class RaftNode:
         self._on_broken(error)
 
     def _no_room(self) -> str | None:
-        """Why nothing more can be written at the moment."""
+        """Returns the reason why writes must be refused now, or None if there is room."""
         storage = self._storage
         if storage.pending_bytes > MAX_PENDING_BYTES:
             return f"{storage.pending_bytes} bytes wait for the disk"
@@ -335,7 +348,7 @@ class RaftNode:
         return None
 
     def _handle(self, ready: Ready) -> None:
-        """Does what one Ready asks, in its order."""
+        """Does the work of one Ready, in the order that `Ready` documents."""
         if ready.received:
             self.snapshots.receive(ready.received)
             self._must_sync = True
@@ -349,7 +362,8 @@ class RaftNode:
         if ready.hard_state is not None:
             self._hard_state = ready.hard_state
         self._must_sync |= ready.must_sync
-        # Before the messages, so that by logical clocks an election precedes what its messages cause.
+        # Events are reported first, so that by logical clocks an election precedes the effects of its
+        # messages.
         for event in ready.events:
             self._reporter.core(event)
         if ready.messages:
@@ -404,8 +418,9 @@ class RaftNode:
             on_vote()
 
     def _apply(self, entries: list[Entry]) -> None:
+        """Applies committed entries to the store, and replies to the clients that wait for them."""
         if self.snapshots.holds(entries):
-            return  # until the state machine has been loaded
+            return  # They are applied once the snapshot has been loaded.
         store, applied, reporter = self.store, self.proposals.applied, self._reporter
         for entry in entries:
             applied(entry.index, entry.term, store.apply(entry))
@@ -415,7 +430,7 @@ class RaftNode:
             self._lock_waiters.wake()
 
     def _send_after_sync(self, messages: list[Message]) -> None:
-        # The guard that ackBeforeSync switches off: is what they acknowledge on disk?
+        # The deliberate bug ackBeforeSync sends acknowledgements before their data is on disk.
         if self._early or not (self._must_sync or self._syncing):
             self._send(messages)
         elif len(self._after_sync) < MAX_WAITING_MESSAGES:
@@ -436,6 +451,7 @@ class RaftNode:
         self._storage.start_sync(self._disk, partial(self._synced, messages, last))
 
     def _synced(self, messages: list[Message], last: Entry | None) -> None:
+        """Sends the messages that waited for the sync, and reports the last synced entry to the core."""
         self._syncing = False
         self.syncs += 1
         moment("synced")
@@ -450,7 +466,7 @@ class RaftNode:
         self._turn()
 
     def _loaded(self, held: list[Entry]) -> None:
-        """The state machine has the installed snapshot's state; `held` was committed meanwhile."""
+        """Applies the entries that were committed while the leader's snapshot was being loaded."""
         if self._stopped:
             return
         try:

@@ -1,9 +1,9 @@
-"""Routes the requests of one turn: proposes, reads, forwards, briefly holds or refuses them.
+"""Routes the requests of one loop iteration: proposes, reads, forwards, briefly holds or refuses them.
 
-A refusal is definite: nothing happened. Requests are held during a leadership transfer (thesis, 3.10), and
-for two heartbeats without a leader, so that clients see a short wait instead of an error. After that they are
-refused, since a definite failure is more useful than a long uncertainty. So is any request held for half its
-timeout, however often leadership has moved.
+A refusal is definite: nothing happened. Requests are held back during a leadership transfer (thesis, 3.10),
+and for two heartbeats without a leader, so that clients see a short wait instead of an error. After that they
+are refused, since a definite failure is more useful than a long uncertainty. A request that has been held for
+half its timeout is refused too, however often the leadership has moved.
 """
 
 import math
@@ -27,7 +27,7 @@ from faultlab.systems.raft.node.version_gate import VersionGate
 from faultlab.systems.raft.node.waiting_reads import MAX_WAITING_READS, WaitingReads
 
 MAX_TURN_BYTES = 64 * 1024 * 1024
-"""Requests that are taken in and not started; more are refused with -BUSY."""
+"""The limit on requests that are queued but not started. Further requests are refused with -BUSY."""
 _KEPT_HEARTBEATS = 2
 
 _NO_LEADER = error_line("NOTLEADER no leader is known here; nothing happened, try again")
@@ -44,7 +44,7 @@ _TOO_MANY_READS = error_line(
 
 
 class Requests:
-    """The requests of one member's clients, and those that other members have passed on to it."""
+    """Routes the requests of one member's clients, and those that other members have forwarded to it."""
 
     def __init__(
         self,
@@ -59,8 +59,11 @@ class Requests:
         store: KeyValueStore,
         no_room: Callable[[], str | None],
     ) -> None:
-        """`wall_ms`: what commands that depend on the time are stamped with. `no_room()`: why nothing more
-        can be written at the moment; None when it can."""
+        """Takes the node's components and two callbacks.
+
+        `wall_ms()` returns the timestamp for commands that depend on the time. `no_room()` returns the reason
+        why writes must be refused now, or None.
+        """
         self._core = core
         self._scheduler = scheduler
         self._wall_ms = wall_ms
@@ -81,7 +84,7 @@ class Requests:
         self._forwarded: list[Request] = []
         self._bytes = 0
         self.kept = False
-        """Whether requests wait for the leadership to be settled."""
+        """Whether requests are being held back until the leadership is settled."""
         self._kept_since_s = 0.0
         """The time since which the oldest held request has waited."""
         self._leaderless_since: float | None = None
@@ -89,38 +92,37 @@ class Requests:
         """After a transfer, followers that have not heard of it yet still forward requests here."""
 
     def take(self, kind: Kind, command: bytes, slot: Slot) -> bool:
-        """A request of a client of this member, to be started with the others of this turn; False if it
-        was refused."""
+        """Queues a request of this member's client for the next `start`; returns False if it was refused."""
         return self._take(self._own, kind, command, slot)
 
     def take_forwarded(self, kind: Kind, command: bytes, slot: Slot) -> bool:
-        """Like `take`, for a request that another member forwarded."""
+        """Like `enqueue`, for a request that another member forwarded."""
         return self._take(self._forwarded, kind, command, slot)
 
     def start(self) -> None:
-        """Starts all that were taken, unless they are kept, or have been for too long."""
-        keep = self._keep()
+        """Serves, forwards or refuses all queued requests, unless they must be held back a little longer."""
+        should_hold = self._keep()
         if not self._own and not self._forwarded:
             return
         now_s = self._scheduler.time()
-        if keep and not self.kept:
+        if should_hold and not self.kept:
             self.kept, self._kept_since_s = True, now_s
         too_long = self.kept and now_s - self._kept_since_s >= self.timeout_s / 2
-        if keep and not too_long:
+        if should_hold and not too_long:
             return
         own, self._own = self._own, []
         forwarded, self._forwarded = self._forwarded, []
-        kept, self.kept = self.kept, False
+        was_holding, self.kept = self.kept, False
         self._bytes = 0
-        deadline_s = (self._kept_since_s if kept else now_s) + self.timeout_s
+        deadline_s = (self._kept_since_s if was_holding else now_s) + self.timeout_s
         if too_long:
             _refuse(own + forwarded, _KEPT_TOO_LONG)
         elif self._core.role == "leader":
             self._serve(own + forwarded if forwarded else own, deadline_s)
-        elif kept or (now_s < self._relays_until_s and self._core.leader is not None):
+        elif was_holding or (now_s < self._relays_until_s and self._core.leader is not None):
             self._answer_elsewhere(own + forwarded, deadline_s)
         else:
-            # Never passed on again, or two members could send it to and fro.
+            # A forwarded request is not forwarded again, or two members could send it back and forth.
             _refuse(forwarded, _NOT_LEADER)
             self._answer_elsewhere(own, deadline_s)
 
@@ -148,6 +150,9 @@ class Requests:
         return True
 
     def _keep(self) -> bool:
+        """Returns whether a transfer or a brief lack of a leader requires holding requests, and updates the
+        timers.
+        """
         core = self._core
         if core.leader is not None:
             self._leaderless_since = None
@@ -161,7 +166,7 @@ class Requests:
         return now_s - self._leaderless_since < self._keep_s
 
     def _serve(self, requests: list[Request], deadline_s: float) -> None:
-        """Proposes the writes and asks for the reads, as the leader that this member believes to be."""
+        """Proposes the writes and starts the reads. This member believes that it is the leader."""
         writes: list[bytes] = []
         slots: list[Slot] = []
         reads: list[tuple[bytes, Slot]] = []
@@ -171,7 +176,7 @@ class Requests:
         if tick is not None:
             writes.append(tick)
             slots.append(_NOBODY)
-        timed = self._store.expiring > 0
+        has_expiring_keys = self._store.expiring > 0
         for kind, command, slot in requests:
             if kind is write:
                 if gate is not None and (problem := gate.problem(command)) is not None:
@@ -180,16 +185,19 @@ class Requests:
                 writes.append(stamp(command, now_ms))
                 slots.append(slot)
             else:
-                reads.append((stamp(command, now_ms) if timed else command, slot))
+                reads.append((stamp(command, now_ms) if has_expiring_keys else command, slot))
         if writes:
-            place = self._propose(writes, slots, deadline_s)
-            if tick is not None and place is not None:
-                self._deadlines.proposed(*place)
+            position = self._propose(writes, slots, deadline_s)
+            if tick is not None and position is not None:
+                self._deadlines.proposed(*position)
         if reads:
             self._read(reads, deadline_s)
 
     def _propose(self, writes: list[bytes], slots: list[Slot], deadline_s: float) -> tuple[int, int] | None:
-        """Index of the first and term; None where they were refused."""
+        """Proposes writes, and returns (index of the first, term).
+
+        If that fails, refuses them and returns None.
+        """
         try:
             if len(self._proposals) + len(writes) > MAX_PROPOSALS:
                 raise Busy(_TOO_MANY)
@@ -205,7 +213,7 @@ class Requests:
         return first_index, term
 
     def _read(self, reads: list[tuple[bytes, Slot]], deadline_s: float) -> None:
-        """Linearizable: by the leader's lease, else by asking; on a follower the core asks the leader."""
+        """Starts linearizable reads, confirmed by the leader's lease if it is valid and else by ReadIndex."""
         core, waiting = self._core, self._reads
         if waiting.reads + len(reads) > MAX_WAITING_READS:
             for _, slot in reads:
@@ -221,13 +229,15 @@ class Requests:
             waiting.lost(context, refusal(error))
 
     def _answer_elsewhere(self, requests: list[Request], deadline_s: float) -> None:
-        """Handles requests on a member that is not the leader."""
+        """Serves reads locally if follower reads are on, and forwards, redirects or refuses the other
+        requests.
+        """
         leader = self._core.leader
         if self._reads_anywhere and leader is not None:
             # A key's remaining time to live depends on the leader's clock.
-            here = [kind is Kind.READ and not is_stamped(command) for kind, command, _ in requests]
-            reads = [request[1:] for request, is_here in zip(requests, here, strict=True) if is_here]
-            requests = [request for request, is_here in zip(requests, here, strict=True) if not is_here]
+            local = [kind is Kind.READ and not is_stamped(command) for kind, command, _ in requests]
+            reads = [request[1:] for request, is_local in zip(requests, local, strict=True) if is_local]
+            requests = [request for request, is_local in zip(requests, local, strict=True) if not is_local]
             if reads:
                 self._read(reads, deadline_s)
         if not requests:
@@ -240,25 +250,30 @@ class Requests:
         _refuse(requests, _NO_LEADER if leader is None else self._moved(leader))
 
     def _known_to_leader(self, requests: list[Request]) -> list[Request]:
-        """Refuses what an older leader would not know: it would close the connection over it."""
+        """Returns the requests that the leader's version supports, and refuses the others.
+
+        An older leader would close the connection on a command that it does not know.
+        """
         if self._core.leader_log_version >= LOG_VERSION:
             return requests
-        known: list[Request] = []
+        supported: list[Request] = []
         for request in requests:
             problem = self._gate.problem_at_leader(request[1])
             if problem is None:
-                known.append(request)
+                supported.append(request)
             else:
                 request[2].resolve(problem, None, None)
-        return known
+        return supported
 
     def _moved(self, leader: NodeId) -> str:
+        """Returns the MOVED reply that sends a client to the leader, or NOTLEADER if its address
+        is unknown."""
         address = self._core.configuration.addresses.get(leader)
         if address is None:
             return error_line(
                 f"NOTLEADER {name_of(leader)} leads, whose address is not known here yet; nothing happened"
             )
-        # Without brackets around IPv6, as Redis has it: clients cut at the last colon and dial the rest.
+        # Like Redis, omit the brackets around an IPv6 address: clients split at the last colon.
         return error_line(f"MOVED 0 {address.host}:{address.client_port}")
 
 
@@ -268,7 +283,7 @@ def _refuse(requests: list[Request], reply: str) -> None:
 
 
 def refusal(error: NotLeader | Busy) -> str:
-    """The error line for what the core refused."""
+    """Returns the error reply for a request that the core refused."""
     if isinstance(error, NotLeader):
         return _NOT_LEADER
     return error_line(f"BUSY {error}; nothing happened, try again later")

@@ -1,12 +1,13 @@
-"""The snapshot lifecycle: taking, sending to lagging followers, receiving and installing.
+"""The snapshot lifecycle: taking, sending to lagging followers, receiving and installing (thesis, 5).
 
-Thesis, chapter 5. Nothing here stalls the scheduler or the log: a snapshot is taken of a frozen copy of the
-state, slice by slice, each a job between the groups of the log; parts for a follower are read by jobs, the
-whole file once before the first of them; and what a leader sent is read back by a job, while entries that are
-committed meanwhile are held.
+Nothing here stalls the event loop or the log, because all file access runs as jobs on the disk queue:
 
-A leader whose snapshot file is damaged ends: its disk has lost what was synced, and the log may be damaged as
-well. Another member leads then, and has a snapshot of its own.
+- A snapshot is written from a frozen copy of the state, one slice per job, between the writes of the log.
+- Chunks for a follower are read by jobs, after the whole file has been verified once.
+- A received snapshot is loaded by a job. Entries that are committed meanwhile are deferred.
+
+A leader whose snapshot file is damaged exits: its disk has lost synced data, so the log may be damaged as
+well. Another member then leads, and has a snapshot of its own.
 """
 
 from collections.abc import Callable, Iterator
@@ -28,13 +29,16 @@ _KEPT_FRACTION = 0.25
 """The share of the log between two snapshots that is kept for followers that lag slightly."""
 
 _IN_MEMORY_BYTES = 4 * 1024 * 1024
-"""The end of the log that stays in memory when no follower is known to lack more. A follower that is further
-behind when the leader changes, or a new member, gets a snapshot."""
+"""How much of the log's end stays in memory if no follower is known to lack more.
+
+A new member, or a follower that is further behind when the leader changes, gets a snapshot.
+"""
 
 _RESTORE_FACTOR = 2
-"""While a follower is being brought back by a snapshot, the next one is taken at so many times
-`snapshot_log_bytes`: with the second one after it the file is gone, and a slow follower begins anew. Until
-then all that follows its snapshot stays in memory: about 4 times `snapshot_log_bytes`."""
+"""While a follower is catching up from a snapshot, the next snapshot waits for this multiple of
+`snapshot_log_bytes`. Two newer snapshots remove the file that is being sent, and a slow follower must then
+start again. Until then all entries after its snapshot stay in memory: about 4 times `snapshot_log_bytes`.
+"""
 
 _LOG_TO_SNAPSHOT = 4
 """Writes are refused once the log reaches this multiple of the snapshot threshold."""
@@ -60,7 +64,7 @@ class _Taking(msgspec.Struct):
 
 
 class Snapshotting:
-    """The snapshots of one member."""
+    """Takes, sends, receives and installs the snapshots of one member."""
 
     def __init__(
         self,
@@ -72,8 +76,11 @@ class Snapshotting:
         on_taken: Callable[[SnapshotMeta, float], None],
         on_broken: Callable[[DamagedLog], None],
     ) -> None:
-        """`on_taken(meta, seconds)`: one is on disk, and has taken so long. `on_broken(error)`: one that was
-        to be sent is not what was written, so this member must end."""
+        """Takes the node's components and three callbacks.
+
+        `send` sends a chunk to a follower. `on_taken(meta, seconds)` is called when a snapshot is on disk.
+        `on_broken(error)` is called when a snapshot to be sent is damaged, so that this member must exit.
+        """
         self._core = core
         self._store = store
         self._scheduler, self._storage, self._disk = host.scheduler, host.storage, host.disk
@@ -82,7 +89,7 @@ class Snapshotting:
         self._on_broken = on_broken
         self._limit_bytes = config.snapshot_log_bytes
         self._max_log_bytes = max(_LOG_TO_SNAPSHOT * config.snapshot_log_bytes, _MIN_LOG_BYTES)
-        """Beyond it writes are refused, see `log_is_full`."""
+        """The log size beyond which writes are refused; see `log_is_full`."""
         self._taking: _Taking | None = None
         self._verifying: dict[int, dict[NodeId, SnapshotChunkRequest]] = {}
         """The first chunks that wait for verification, by snapshot index, one per follower."""
@@ -103,26 +110,25 @@ class Snapshotting:
 
     @property
     def log_is_full(self) -> bool:
-        """Whether writes must be refused until there is another snapshot; it is due then."""
+        """Whether writes must be refused until the next snapshot, which is then due."""
         storage = self._storage
         return storage.bytes_behind_snapshot >= self._limit_bytes and storage.log_bytes > self._max_log_bytes
 
     def is_due(self) -> bool:
-        """Whether a follower waits for a snapshot, or the log has grown to its bound and one would cover more
-        of it.
+        """Returns whether a follower needs a new snapshot, or the log has grown enough to take one.
 
-        To be asked as time passes too: while writes are refused nothing is applied, and only a snapshot ends
-        that. So a full log waits for no follower.
+        Poll this on a timer too: while writes are refused nothing is applied, and only a snapshot ends that.
+        For the same reason a full log does not wait for a follower that is catching up.
         """
         if self._taking is not None or self._loading is not None:
             return False
         if self._core.needs_snapshot:
             return True
-        grown = self._storage.bytes_behind_snapshot
-        if grown < self._limit_bytes or self._store.applied_index <= self._core.snapshot.index:
+        new_bytes = self._storage.bytes_behind_snapshot
+        if new_bytes < self._limit_bytes or self._store.applied_index <= self._core.snapshot.index:
             return False
         return (
-            grown >= _RESTORE_FACTOR * self._limit_bytes
+            new_bytes >= _RESTORE_FACTOR * self._limit_bytes
             or not self._core.restoring_follower
             or self.log_is_full
         )
@@ -133,7 +139,7 @@ class Snapshotting:
             self._core.evict(_IN_MEMORY_BYTES)
 
     def take(self) -> None:
-        """Begins the snapshot that is due."""
+        """Starts to write a snapshot of the store's current state."""
         frozen = self._store.freeze()
         index = frozen.applied_index
         meta = SnapshotMeta(index, frozen.applied_term, self._core.configuration_at(index))
@@ -143,26 +149,27 @@ class Snapshotting:
         self._taking = taking = _Taking(meta, keep_after, slices, writer, self._scheduler.time())
 
         def write() -> None:
-            part = next(taking.slices, None)
-            if part is not None:
-                writer.write(part)
+            data = next(taking.slices, None)
+            if data is not None:
+                writer.write(data)
             else:
                 taking.meta = writer.finish(taking.meta)
                 taking.ended = True
 
-        def written() -> None:
+        def on_written() -> None:
             if self._taking is not taking:
-                return  # given up: one that was installed since is newer
+                return  # Abandoned, because a newer snapshot was installed.
             if taking.ended:
                 self._taken(taking)
             else:
-                self._disk.run(write, written)
+                self._disk.run(write, on_written)
 
-        self._disk.run(write, written)
+        self._disk.run(write, on_written)
 
     def _taken(self, taking: _Taking) -> None:
+        """Compacts the log in memory and on disk, now that the snapshot is durable."""
         if taking.meta.index <= self._core.snapshot.index:
-            return  # the core has one of a leader, and `install` comes next
+            return  # The core has received a leader's snapshot, and `install` comes next.
         self._taking = None
         self._core.compact(taking.meta, taking.keep_after)
         self._storage.compact(taking.meta, taking.keep_after, self._disk, _nothing)
@@ -172,7 +179,7 @@ class Snapshotting:
     # Sending a snapshot.
 
     def send(self, requests: list[SnapshotChunkRequest]) -> None:
-        """Reads the parts that the core asks for and sends them; the core requests a missing one again."""
+        """Reads and sends the chunks that the core requests. The core requests a missing chunk again."""
         for request in requests:
             if request.offset or self._is_verified(request.meta):
                 self._read_and_send(request)
@@ -186,7 +193,10 @@ class Snapshotting:
         return index == meta.index and self._scheduler.time() - at_s < _VERIFIED_FOR_S
 
     def _verify_and_send(self, request: SnapshotChunkRequest) -> None:
-        """Sends the first part once the file was read through: the follower would find out at the end."""
+        """Verifies the whole file before sending its first chunk.
+
+        The follower would notice damage only later.
+        """
         meta = request.meta
         waiting = self._verifying.get(meta.index)
         if waiting is not None:
@@ -194,30 +204,30 @@ class Snapshotting:
             return
         self._verifying[meta.index] = {request.to: request}
         blocks = self._storage.read_snapshot(meta)
-        more = True
-        wrong: list[DamagedLog | FileNotFoundError] = []
+        has_more = True
+        errors: list[DamagedLog | FileNotFoundError] = []
 
         def read() -> None:
-            nonlocal more
+            nonlocal has_more
             try:
-                more = sum(1 for _ in islice(blocks, _BLOCKS_PER_JOB)) == _BLOCKS_PER_JOB
+                has_more = sum(1 for _ in islice(blocks, _BLOCKS_PER_JOB)) == _BLOCKS_PER_JOB
             except (DamagedLog, FileNotFoundError) as error:
-                wrong.append(error)
+                errors.append(error)
 
-        def have_read() -> None:
-            if more and not wrong:
-                self._disk.run(read, have_read)
+        def on_read() -> None:
+            if has_more and not errors:
+                self._disk.run(read, on_read)
             else:
-                self._verified_all(meta, wrong)
+                self._verified_all(meta, errors)
 
-        self._disk.run(read, have_read)
+        self._disk.run(read, on_read)
 
     def _verified_all(self, meta: SnapshotMeta, wrong: list[DamagedLog | FileNotFoundError]) -> None:
         waiting = self._verifying.pop(meta.index)
         for error in wrong:
             if isinstance(error, DamagedLog):
                 self._on_broken(error)
-            return  # gone: newer ones were taken meanwhile
+            return  # The file is damaged, or was removed after newer snapshots were taken.
         self._verified = meta.index, self._scheduler.time()
         for request in waiting.values():
             self._read_and_send(request)
@@ -230,17 +240,17 @@ class Snapshotting:
             if data is not None:
                 found.append(data)
 
-        def have_read() -> None:
+        def on_read() -> None:
             for data in found:
                 self.parts_sent += 1
                 self._send(request.message(data))
 
-        self._disk.run(read, have_read)
+        self._disk.run(read, on_read)
 
     # Receiving a snapshot.
 
     def receive(self, chunks: list[ReceivedChunk]) -> None:
-        """Writes parts of a leader's snapshot, behind all that the disk was given before."""
+        """Queues the chunks of a leader's snapshot for writing, after all earlier disk jobs."""
         for chunk in chunks:
             self._receive(chunk)
 
@@ -248,39 +258,39 @@ class Snapshotting:
         self._disk.run(lambda: self._storage.incoming.write(chunk.meta, chunk.offset, chunk.data), _nothing)
 
     def install(self, meta: SnapshotMeta, done: Callable[[list[Entry]], None]) -> None:
-        """Makes a received snapshot the beginning of the log, and its state the state machine's.
+        """Restarts the log from a received snapshot, and loads the snapshot into the state machine.
 
-        `done` gets what was committed behind it meanwhile, to be applied now.
+        `done` is then called with the entries that were committed meanwhile, which must be applied.
         """
         if self._taking is not None:
-            # At most one slice, or the end, is ahead of this, and none follows.
+            # At most one job of the abandoned snapshot is ahead in the queue, and no more will follow.
             self._disk.run(self._taking.writer.discard, _nothing)
             self._taking = None
         self._loading = meta
         self._held = []
         self._storage.install(meta, self._disk, _nothing)
-        read: list[FrozenStore] = []
+        loaded_stores: list[FrozenStore] = []
 
         def load() -> None:
             if self._loading is meta:
-                read.append(read_chunks(self._storage.read_snapshot(meta)))
+                loaded_stores.append(read_chunks(self._storage.read_snapshot(meta)))
 
-        def loaded() -> None:
+        def on_loaded() -> None:
             if self._loading is not meta:
-                return  # a later one follows
-            self._store.become(read[0])
+                return  # A newer snapshot is being installed.
+            self._store.become(loaded_stores[0])
             self._loading = None
             self.installed += 1
-            held, self._held = self._held, []
-            done(held)
+            deferred, self._held = self._held, []
+            done(deferred)
 
-        self._disk.run(load, loaded)
+        self._disk.run(load, on_loaded)
 
     def holds(self, entries: list[Entry]) -> bool:
-        """Whether these must wait for the snapshot that is being loaded; then they are kept here.
+        """Keeps the entries for later if a snapshot is being loaded, and returns whether it did.
 
-        How many is bounded by what a leader sends ahead of acknowledgements, which wait for the disk as
-        the loading does.
+        Their number is bounded by what a leader sends ahead of acknowledgements, because these wait for the
+        disk just as the loading does.
         """
         if self._loading is None:
             return False

@@ -1,14 +1,14 @@
-"""The gate for commands that are newer than some member's program.
+"""Refuses commands that are too new for some member's version.
 
-An entry that one member cannot apply ends that member, at every start. So while members of several versions
-run together, as in every rollout, a leader takes a new command only if every member of the configuration is
-known to know it, learners too: they say so with their answers (messages.py). For a member that is silent, the
-version it last announced counts (peer_versions.py). Until then the command is refused, which is definite.
+A member that cannot apply an entry exits, and does so again at every start. So while several versions run
+together, as in every rollout, a leader accepts a new command only if every member supports it, learners
+included. Members announce their version in their responses (messages.py). For a silent member, the version
+that it last announced counts (peer_versions.py). Until then the command gets a definite refusal.
 
-Once one is in the log, the state records which version of the format it needs (`KeyValueStore.log_version`,
-in snapshots too), and from then on the gate is open for that version, regardless of which members are up. A
-member that is rolled back to an older program cannot take part any more; the leader says so in its log and
-status, and gives no vote to such a learner.
+Once such a command is in the log, the state records the format version that it needs
+(`KeyValueStore.log_version`, in snapshots too). From then on the gate is open for that version, whichever
+members are up. A member that is rolled back to an older version can no longer take part. The leader reports
+that in its log and status, and does not promote such a learner.
 """
 
 import logging
@@ -28,7 +28,7 @@ class VersionGate:
     """Refuses new commands until all members support their log format version."""
 
     def __init__(self, core: Raft, store: KeyValueStore, expected: Callable[[NodeId], int]) -> None:
-        """`expected(peer)`: the version of a peer that is silent; 0 if unknown."""
+        """`expected(peer)` returns the version to assume for a silent peer; 0 if it is unknown."""
         self._expected = expected
         self._core = core
         self._store = store
@@ -40,18 +40,26 @@ class VersionGate:
         return self._store.log_version >= LOG_VERSION
 
     def problem(self, command: bytes) -> str | None:
-        """The error line for a write that this leader must not propose yet; None where it may."""
+        """Returns the error reply for a write that this leader must not propose yet, or None if it may."""
         needed = required_log_version(command)
         if needed <= self._store.log_version:
             return None
-        known = self._core.log_versions
-        older = [m for m, log_version in known.items() if log_version is not None and log_version < needed]
+        versions = self._core.log_versions
+        older = [
+            member
+            for member, log_version in versions.items()
+            if log_version is not None and log_version < needed
+        ]
         if older:
             return error_line(
                 f"BUSY {_names(older)} {'runs' if len(older) == 1 else 'run'} an older version, which does"
                 " not know this command; nothing happened, try again once every member runs this one"
             )
-        silent = [m for m, log_version in known.items() if log_version is None and self._expected(m) < needed]
+        silent = [
+            member
+            for member, log_version in versions.items()
+            if log_version is None and self._expected(member) < needed
+        ]
         if silent:
             return error_line(
                 f"BUSY this command needs a version that not every member is known to run; {_names(silent)} "
@@ -61,7 +69,7 @@ class VersionGate:
         return None
 
     def problem_at_leader(self, command: bytes) -> str | None:
-        """The error line for a request that the leader's program does not know; None where it does."""
+        """Returns the error reply for a request that the leader's version does not support, or None."""
         leader = self._core.leader
         if leader is None or required_log_version(command) <= self._core.leader_log_version:
             return None
@@ -76,13 +84,15 @@ class VersionGate:
         needed = self._store.log_version
         if needed == 1:
             return frozenset()
-        known = self._core.log_versions
+        versions = self._core.log_versions
         return frozenset(
-            m for m, log_version in known.items() if log_version is not None and log_version < needed
+            member
+            for member, log_version in versions.items()
+            if log_version is not None and log_version < needed
         )
 
     def poll(self) -> None:
-        """To be called now and then: warns of each member that is outdated, once."""
+        """Logs one warning for each member that has become outdated. Call it periodically."""
         outdated = self.outdated
         if outdated == self._warned:
             return

@@ -19,7 +19,7 @@ Read = tuple[bytes, Slot]
 
 
 class ReadBatch(msgspec.Struct):
-    """The reads of one turn of the loop: one round serves them all."""
+    """The reads of one loop iteration, which a single round confirms."""
 
     reads: list[Read]
     term: int
@@ -27,11 +27,11 @@ class ReadBatch(msgspec.Struct):
     at_least: int = 0
     """The index that must be applied first, whatever the read round returns."""
     index: int | None = None
-    """Once the round is over: what must be applied before they are answered."""
+    """The index that must be applied before the reads are served; None until the round is confirmed."""
 
 
 class WaitingReads:
-    """The batches of one member, by the context that the core knows them under."""
+    """One member's pending batches of reads, by the context that identifies them to the core."""
 
     def __init__(self, member: str, store: KeyValueStore) -> None:
         self._member = member
@@ -40,27 +40,29 @@ class WaitingReads:
         self._last_context = 0
         self._confirmed: list[int] = []
         self.reads = 0
-        """How many wait, in all batches."""
+        """The number of waiting reads in all batches."""
 
     def __len__(self) -> int:
         return len(self._batches)
 
     def add(self, reads: list[Read], term: int, deadline_s: float, at_least: int = 0) -> int:
-        """Keeps a batch; the context to ask the core with. It waits for the entry `at_least` in any case."""
+        """Adds a batch that waits at least for entry `min_index`, and returns its context for
+        `Raft.read_index`.
+        """
         self._last_context += 1
         self._batches[self._last_context] = ReadBatch(reads, term, deadline_s, at_least)
         self.reads += len(reads)
         return self._last_context
 
     def confirmed(self, context: int, index: int) -> None:
-        """The round is over: the reads are linearizable at `index`."""
+        """Records that a batch's reads are linearizable once `index` is applied."""
         batch = self._batches.get(context)
         if batch is not None:
             batch.index = max(index, batch.at_least)
             self._confirmed.append(context)
 
     def answer(self) -> None:
-        """Answers every confirmed batch that the state has caught up with."""
+        """Serves every confirmed batch whose index the store has applied."""
         if not self._confirmed:
             return
         applied, store = self._store.applied_index, self._store
@@ -88,5 +90,5 @@ class WaitingReads:
 
     def expire(self, now_s: float) -> None:
         """Fails timed-out reads; a partitioned leader never gets its round confirmed."""
-        for context in [c for c, batch in self._batches.items() if batch.deadline_s <= now_s]:
+        for context in [context for context, batch in self._batches.items() if batch.deadline_s <= now_s]:
             self.lost(context, NOT_CONFIRMED)

@@ -1,4 +1,4 @@
-"""Deterministic simulation of a Raft cluster: thousands of disasters a minute, each from one seed."""
+"""Deterministic simulation of a Raft cluster under faults. Each run is determined by one seed."""
 
 from faultlab.sim.action import Action
 from faultlab.sim.outcome import SimulationOutcome

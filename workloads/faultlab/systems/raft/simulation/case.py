@@ -36,6 +36,6 @@ class RaftCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_f
 
 
 def case_of(seed: int, rule: str | None = None) -> RaftCase:
-    """The whole run of a seed."""
+    """Returns the case with the options and fault plan that a seed generates."""
     options, plan = draw(seed)
     return RaftCase(seed=seed, options=options, plan=plan, rule=rule_named(rule))

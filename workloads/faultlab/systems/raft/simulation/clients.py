@@ -1,14 +1,14 @@
-"""Simulated clients: each runs one operation at a time and retries where that is safe.
+"""Simulated clients: each runs one operation at a time, and retries where that is safe.
 
-A client with a session numbers its writes and sends one again, under the same number, until somebody has
-answered or it has tried often enough. One without sends a write again only after a definite refusal. Reads
-are always sent again. The history has one invocation and one completion for all of it, so a write that was
-applied twice shows: as a count that is too high, or a list with a value twice.
+A client with a session numbers its writes, and retries a write under the same number until it gets a reply or
+runs out of attempts. A client without a session retries a write only after a definite refusal. Reads are
+always retried. The history has one invocation and one completion for all attempts, so a write that was
+applied twice shows up as a count that is too high, or as a duplicate in a list.
 
-Some runs have transactions: two keys that are only ever written, and read, together.
+Some runs have transactions, on two keys that are always written and read together.
 
-Lists appear in the history as counters: RPUSH answers the length, as INCR would, and a read of the list gives
-its length.
+Lists appear in the history as counters: RPUSH returns the length, as INCR would, and a read of the list is
+recorded as its length.
 """
 
 from collections.abc import Callable, Sequence
@@ -27,7 +27,7 @@ from faultlab.systems.raft.kv.commands import COMMANDS, prepare, prepare_transac
 from .options import ClientOptions
 
 Submit = Callable[[str, Kind, bytes, "Attempt"], bool]
-"""(machine, kind, command, where the answer goes): False when nobody listens there."""
+"""Delivers (machine, kind, command, reply slot) to a member; returns False if the machine has no process."""
 
 _DEFINITE = ("-NOTLEADER", "-BUSY", "-MOVED")
 """Error codes after which nothing happened."""
@@ -40,6 +40,7 @@ class Request(msgspec.Struct, frozen=True):
     name: str
     args: tuple[bytes, ...]
     f: str
+    """The operation's name in the history; empty for opening a session, which is not recorded."""
     key: str
     value: Any = None
     queued: tuple[tuple[bytes, ...], ...] = ()
@@ -47,12 +48,11 @@ class Request(msgspec.Struct, frozen=True):
 
     @property
     def reads(self) -> bool:
-        """Whether it changes nothing."""
         return self.name in _READS
 
 
 class Attempt:
-    """One sending of a request: the Slot in which its answer arrives."""
+    """One attempt at a request. Serves as the `Slot` that receives the reply."""
 
     __slots__ = ("_client", "_machine", "_number")
 
@@ -82,7 +82,7 @@ class Client:
         """Numbers this client's attempts, so that late replies to earlier ones are ignored."""
         self._tries = 0
         self._uncertain = False
-        """Whether an attempt at the present request may have worked."""
+        """Whether an attempt at the current request may have taken effect."""
         self._favourite = ""
         self._sent_to = ""
 
@@ -123,13 +123,14 @@ class Client:
         pool.loop.after(pool.options.patience_ns, self._timed_out, number)
 
     def _arrive(self, number: int, machine: str, request: Request) -> None:
+        """Encodes the request and submits it to the machine, now that it has crossed the network."""
         pool = self._pool
         name, args = request.name, [request.name.encode(), *request.args]
         kind = COMMANDS[name].kind
         if self._session is not None and kind is Kind.WRITE and request.f:
             name, args = "REQ", [b"REQ", b"%d" % self._session, b"%d" % self._last_write, *args]
         if request.queued:
-            queued = [_prepared(each) for each in request.queued]
+            queued = [_prepared(words) for words in request.queued]
             command = prepare_transaction(COMMANDS[name], args, "", queued, [])
         else:
             command = prepare(COMMANDS[name], args)
@@ -167,6 +168,7 @@ class Client:
             )
 
     def _refused(self, request: Request, error: str) -> None:
+        """Retries the request if that is safe and attempts are left; otherwise records its failure."""
         self._favourite = _moved_to(error) or ""
         if error.startswith(("-SESSIONEXPIRED", "-SESSIONSTALE")):
             self._session = None
@@ -175,11 +177,11 @@ class Client:
             return
         if error.startswith("-BUSY"):
             self._pool.seen("new command refused" if "this command" in error else "busy")
-        certain = error.startswith(_DEFINITE) or request.reads
-        if not certain:
+        is_definite = error.startswith(_DEFINITE) or request.reads
+        if not is_definite:
             self._uncertain = True
-        again = certain or self._session is not None or not request.f
-        if again and (self._tries < self._pool.options.attempts or not request.f):
+        can_retry = is_definite or self._session is not None or not request.f
+        if can_retry and (self._tries < self._pool.options.attempts or not request.f):
             if self._uncertain:
                 self._pool.seen("write retried by a session")
             self._pool.loop.after(self._pool.pause_ns(self._tries), self._again, self._attempt)
@@ -191,6 +193,7 @@ class Client:
             self._send()
 
     def _complete(self, request: Request, outcome: EventType, value: Any, error: str | None = None) -> None:
+        """Records the operation's outcome. After an unknown outcome the client continues as a new process."""
         pool = self._pool
         pool.record(self._process, outcome, request, value, error)
         if outcome == "info":
@@ -205,7 +208,7 @@ class Client:
 
 
 class ClientPool:
-    """All clients of a run, and the history of what they saw."""
+    """All clients of a run, and the history of their operations."""
 
     def __init__(
         self,
@@ -219,16 +222,20 @@ class ClientPool:
         recorder: Recorder,
         watcher: "Watcher",
     ) -> None:
-        """`span_ns`: the approximate time over which operations start; `machines`: the clients' targets."""
+        """Creates the clients, which `start` sets going.
+
+        `span_ns` is the approximate time over which operations start. `machines` returns the clients'
+        targets.
+        """
         self.loop = loop
         self.rng = rng
         self.options = options
         self.submit = submit
         self.history: list[Event] = []
         self.transactions = options.transactions
-        """The share of further operations that are transactions."""
+        """The share of future operations that are transactions."""
         self.completions = 0
-        """Operations that were answered, and not with an error."""
+        """The number of operations that got a reply other than an error."""
         self._delay_ns = delay_ns
         self._think_ns = 0.6 * span_ns * options.count / max(1, options.operations)
         self._machines = machines
@@ -260,7 +267,7 @@ class ClientPool:
 
     @property
     def left(self) -> int:
-        """Operations that are still to be begun."""
+        """The number of operations that have not started yet."""
         return self._left
 
     @property
@@ -271,7 +278,7 @@ class ClientPool:
     # The clients' interface.
 
     def next_request(self, client: int) -> Request | None:
-        """The client's next operation; None when all have been begun."""
+        """Draws the client's next operation; returns None once all operations have started."""
         if self._left <= 0:
             return None
         self._left -= 1
@@ -300,7 +307,8 @@ class ClientPool:
         return f"v{self._written}".ljust(self.options.value_bytes, ".")
 
     def check_answer(self, client: int, request: Request, result: Result) -> None:
-        """Notes what was read; a list that shows a value twice was appended to twice."""
+        """Remembers the value of a GET for later CAS operations, and reports a list with a
+        duplicate value."""
         if request.name == "GET" and isinstance(result, bytes):
             self._last_seen[(client, request.key)] = result.decode()
         elif (
@@ -315,7 +323,7 @@ class ClientPool:
     def record(
         self, process: int, kind: EventType, request: Request, value: Any, error: str | None = None
     ) -> None:
-        """One line of the history."""
+        """Appends an event to the history and to the trace."""
         key = request.key or None
         self.history.append(Event(process, kind, request.f, key, value, self.loop.now, error=error))
         self._recorder.note(
@@ -325,7 +333,7 @@ class ClientPool:
         )
 
     def completed(self, *, answered: bool) -> None:
-        """An operation is over."""
+        """Counts a finished operation if it got a reply other than an error."""
         self.completions += answered
 
     def new_process(self) -> int:
@@ -334,11 +342,11 @@ class ClientPool:
         return self._processes - 1
 
     def seen(self, what: str) -> None:
-        """Something worth a coverage mark happened to a client."""
+        """Reports a coverage mark that a client has reached."""
         self._watcher.client_saw(what)
 
     def anybody(self) -> str:
-        """A machine to ask."""
+        """Returns a random machine to send a request to."""
         return self.rng.choice(self._machines())
 
     def delay_ns(self) -> int:
@@ -359,15 +367,16 @@ class Watcher(Protocol):
     """Receives the clients' observations."""
 
     def violated(self, member: str, what: str) -> None:
-        """An invariant was broken."""
+        """Reports a violated invariant."""
         ...
 
     def client_saw(self, what: str) -> None:
-        """A client saw something worth a coverage mark."""
+        """Reports a coverage mark that a client has reached."""
         ...
 
 
 def _register(key: str, reads: bool, rng: Random, value: str, last_seen: str | None) -> Request:
+    """Returns a GET, a SET or sometimes a CAS from the value that the client last saw."""
     if reads:
         return Request("GET", (key.encode(),), "get", key)
     if last_seen is not None and rng.random() < 0.4:
@@ -378,14 +387,15 @@ def _register(key: str, reads: bool, rng: Random, value: str, last_seen: str | N
 
 
 def _transaction(reads: bool, value: str, ttl_ms: int) -> Request:
+    """Returns a transaction that reads or writes both transaction keys."""
     keys = ("t0", "t1")
     if reads:
         queued = tuple((b"GET", key.encode()) for key in keys)
         return Request("EXEC", (), "mget", "", list(keys), queued)
     sets = [(b"SET", key.encode(), value.encode()) for key in keys]
-    # No client reads this one, but all members must expire it together.
-    passing = (b"SET", b"p" + value[:3].encode(), value.encode(), b"PX", b"%d" % max(1, ttl_ms // 4))
-    return Request("EXEC", (), "mset", "", dict.fromkeys(keys, value), (sets[0], passing, sets[1]))
+    # No client reads this key, but all members must expire it at the same entry.
+    expiring = (b"SET", b"p" + value[:3].encode(), value.encode(), b"PX", b"%d" % max(1, ttl_ms // 4))
+    return Request("EXEC", (), "mset", "", dict.fromkeys(keys, value), (sets[0], expiring, sets[1]))
 
 
 def _prepared(words: tuple[bytes, ...]) -> bytes:
@@ -395,13 +405,14 @@ def _prepared(words: tuple[bytes, ...]) -> bytes:
 
 
 def _moved_to(error: str) -> str | None:
+    """Returns the host in a MOVED error; None for any other error."""
     if not error.startswith("-MOVED"):
         return None
     return error.rpartition(" ")[2].partition(":")[0]
 
 
 def _shown(request: Request, result: Result) -> Any:
-    """The answer as the history has it."""
+    """Converts a reply into the value that the history records."""
     if request.name == "LRANGE":
         assert isinstance(result, list)
         return str(len(result)) if result else None

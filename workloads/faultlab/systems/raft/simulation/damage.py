@@ -1,10 +1,11 @@
 """Corrupts synced data as a disk can: flipped bits, lost writes and misdirected writes.
 
-Lost and misdirected writes are simulated on old writes, as they would be found at the next start. Only on
-those with a later one behind them: a disk that loses the very last write it has acknowledged cannot be
-distinguished from one that never got it, by any log (docs/systems/raft-storage.md).
+Lost and misdirected writes are simulated on old writes, as they would be found at the next start. Only writes
+that were followed by a later one are damaged. No log can tell a disk that lost its very last acknowledged
+write from a disk that never got that write (docs/systems/raft-storage.md).
 """
 
+from itertools import chain
 from pathlib import Path
 from random import Random
 
@@ -12,7 +13,8 @@ from faultlab.sim.hardware.files import SECTOR_BYTES, Inode, SimFiles
 
 
 def damage(files: SimFiles, directory: Path, kind: str, share: float, rng: Random) -> bool:
-    """Damages one file below a directory, chosen by `share` in [0, 1); whether there was one to damage."""
+    """Damages one file below `directory`, chosen by `share` in [0, 1); returns False if none can
+    be damaged."""
     candidates = [
         (inode, old_writes)
         for name, inode in files.damageable(directory)
@@ -35,10 +37,13 @@ def damage(files: SimFiles, directory: Path, kind: str, share: float, rng: Rando
 
 
 def _old_writes(name: str, inode: Inode) -> list[tuple[int, int]]:
-    """Those of which the file's owner knows that they were synced: of a log all but the last ones; of a
-    snapshot all, since it got its name only then."""
+    """Returns (offset, length) of the writes that the file's reader can tell were synced.
+
+    For a log these are all but those of the last sync. For a snapshot they are all writes, because it is
+    renamed only after its sync.
+    """
     syncs = inode.synced_writes if name.endswith(".snap") else inode.synced_writes[:-1]
-    return [piece for writes in syncs for piece in writes]
+    return list(chain.from_iterable(syncs))
 
 
 def _overwrite(inode: Inode, offset: int, data: bytes) -> None:

@@ -1,4 +1,4 @@
-"""Runs that demonstrate an assumption: one stays within it, and one exceeds it."""
+"""Runs that demonstrate the lease's assumption about clock drift: one stays within it, and one exceeds it."""
 
 from typing import Any
 
@@ -11,7 +11,7 @@ _ELECTION_NS = 150 * MS
 
 
 def lease_options() -> Options:
-    """Lease reads; members assume that no clock of another runs more than 10 percent faster."""
+    """Returns options with lease reads, in which members assume at most 10 percent of clock drift."""
     return Options(
         members=5,
         spares=0,
@@ -20,7 +20,7 @@ def lease_options() -> Options:
         check_quorum=True,
         max_clock_drift_percent=10,
         drift=0.0,
-        # Clients stay with the leader they know, and try another soon when a write is not answered.
+        # Clients stay with the leader that they know, and soon try another member if a write gets no reply.
         forward=False,
         clients=ClientOptions(count=7, operations=400, keys=1, reads=0.7, patience_ns=_ELECTION_NS // 4),
         chaos_ns=_ELECTION_NS * 40,
@@ -29,9 +29,11 @@ def lease_options() -> Options:
 
 
 def lease_plan(drift: float) -> tuple[Action, ...]:
-    """Again and again the leader's clock runs slow by `drift` and all others fast by it, and the leader is
-    cut off from its peers, while clients reach everybody. Within the assumption: (1 + d) / (1 - d) <= 1.1,
-    so d <= 0.047."""
+    """Returns a plan that repeatedly slows the leader's clock and isolates the leader from its peers.
+
+    The leader's clock runs slow by `drift` and all others fast by `drift`, while clients still reach every
+    member. The lease's assumption is true if (1 + drift) / (1 - drift) <= 1.1, that is, drift <= 0.047.
+    """
     names = lease_options().names
     first, *others = names
     grudge = {first: others, **{other: [first] for other in others}}
@@ -45,6 +47,6 @@ def lease_plan(drift: float) -> tuple[Action, ...]:
         for name in names:
             add(at_ns, kind="drift", target=name, amount=1 + drift)
         add(at_ns + 1, kind="drift", target="leader", amount=1 - drift)
-        lasts_ns = 4 * _ELECTION_NS
-        add(at_ns + 2, kind="cut", target="leader", pivot=first, cut=grudge, lasts_ns=lasts_ns)
+        duration_ns = 4 * _ELECTION_NS
+        add(at_ns + 2, kind="cut", target="leader", pivot=first, cut=grudge, lasts_ns=duration_ns)
     return tuple(plan)

@@ -62,7 +62,7 @@ class RaftFaults(Faults):
         return undo
 
     def wipe(self, action: Action, name: str) -> Undo | None:
-        """A machine comes back with an empty disk."""
+        """Restarts a machine with an empty disk, unless the cluster cannot afford to lose its data."""
         machine = self._world.machines[name]
         process = machine.process
         if process is None or not self._supervisor.may_lose([name]):
@@ -74,7 +74,7 @@ class RaftFaults(Faults):
         return undo
 
     def transfer(self, action: Action, name: str) -> Undo | None:
-        """The leader is asked to hand over."""
+        """Asks the member, if it leads, to transfer its leadership."""
         process = self._world.machines[name].process
         if process is None:
             return None
@@ -91,17 +91,18 @@ class RaftFaults(Faults):
         return nothing
 
     def _order_at_once(self, action: Action, name: str) -> Undo | None:
+        """Proposes three membership changes in quick succession, directly to the leader's core."""
         process = self._world.machines[name].process
         if process is None or not self._supervisor.reached:
             return None
 
-        def order(others: int) -> None:
+        def propose(others: int) -> None:
             if not self.over:
                 process.enter(_shrink, process, others)
 
         loop, step_ns = self._world.loop, self._world.options.election_ns // 8
-        for place, others in enumerate((int(action.amount), int(action.amount) - 1, int(action.amount))):
-            loop.after(place * step_ns, order, others)
+        for position, others in enumerate((int(action.amount), int(action.amount) - 1, int(action.amount))):
+            loop.after(position * step_ns, propose, others)
         return nothing
 
     def load(self, action: Action, _name: str) -> Undo | None:
@@ -121,23 +122,29 @@ class RaftFaults(Faults):
 
 
 def _hand_over(process: Process, to: tuple[str, ...]) -> None:
+    """Starts a transfer to the first member in `to`, if it is a voter, or to the best one if `to`
+    is empty."""
     node = process.node
-    candidates = None if not to else [i for i in [node.changes.voter_named(to[0])] if i is not None]
-    if candidates or candidates is None:
-        try:
-            node.changes.hand_over(candidates)
-        except RaftError:
+    candidates: list[str] | None = None
+    if to:
+        target = node.changes.voter_named(to[0])
+        if target is None:
             return
+        candidates = [target]
+    try:
+        node.changes.hand_over(candidates)
+    except RaftError:
+        return
 
 
 def _shrink(process: Process, others: int) -> None:
-    """Proposes the leader and so many other voters, whatever is under way."""
+    """Proposes a configuration of the leader and `others` other voters, even during another change."""
     core = process.node.core
-    now = core.configuration
-    if process.id not in now.voters:
-        return  # it is on its way out itself
-    voters = (process.id, *[voter for voter in now.voters if voter != process.id][:others])
-    addresses = {voter: now.addresses[voter] for voter in voters}
+    current = core.configuration
+    if process.id not in current.voters:
+        return  # The leader itself is being removed.
+    voters = (process.id, *[voter for voter in current.voters if voter != process.id][:others])
+    addresses = {voter: current.addresses[voter] for voter in voters}
     try:
         core.propose_configuration(Configuration(voters, (), (), addresses))
     except RaftError:

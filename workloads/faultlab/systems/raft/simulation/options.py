@@ -1,7 +1,7 @@
-"""How one run is set up, all of it drawn from the seed: the cluster, its settings, its network, its clients.
+"""The options of one run, all drawn from its seed: the cluster, its settings, its network and its clients.
 
-Times are chosen around the election timeout, which is what matters to the protocol: a network is quick or
-slow, a fault short or long in its terms.
+Times are chosen relative to the election timeout, because to the protocol a network is fast or slow, and a
+fault short or long, only in comparison with that timeout.
 """
 
 from random import Random
@@ -61,7 +61,7 @@ class ClientOptions(msgspec.Struct, frozen=True, kw_only=True):
     reads: float = 0.4
     """The share of operations that only read."""
     patience_ns: int = 400 * MS
-    """How long a client waits for one answer before it asks somebody else."""
+    """How long a client waits for a reply before the attempt times out."""
     wander: float = 0.2
     """The probability of asking a random member instead of the one that answered last."""
     attempts: int = 6
@@ -75,24 +75,24 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
 
     members: int = 5
     prefix: str = "m"
-    """Machines are called by this and a number."""
+    """A machine's name is this prefix followed by a number."""
     spares: int = 2
-    """Machines beside the first members', which may join them."""
+    """The number of extra machines that may join the cluster later."""
     election_ns: int = 150 * MS
-    """A follower campaigns after this to twice this."""
+    """The election timeout. A follower campaigns after one to two times this duration."""
     election_ticks: int = 10
     heartbeat_ticks: int = 2
     pre_vote: bool = True
     check_quorum: bool = True
     reads: ReadMode = "linearizable"
     forward: bool = True
-    """Followers pass requests on; else they tell where the leader is."""
+    """Whether followers forward requests. Otherwise they redirect clients to the leader."""
     priorities: dict[str, int] = {}
     max_clock_drift_percent: int = 10
     drift: float = 0.02
     """Clocks run faster or slower by up to this share."""
     turn_ns: int = 0
-    """How long a member gathers what arrives before it acts on it; 0: at once."""
+    """How long a member collects input before it processes it; 0 means immediately."""
     snapshot_log_bytes: int = 8 * 1024
     snapshot_chunk_bytes: int = 512
     max_inflight_messages: int = 16
@@ -106,15 +106,15 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """Whether every second member starts on an older version, without the new commands, and is upgraded at
     its first restart."""
     chaos_ns: int = 5_000 * MS
-    """How long faults are started."""
+    """The length of the phase in which faults start."""
     recovery_ns: int = 6_000 * MS
-    """How long after that the cluster may take until it has made progress."""
+    """How long the cluster may take to make progress after the faults."""
     faults: dict[FaultKind, float] = {}
-    """The expected number of each kind per run."""
+    """The expected number of faults of each kind per run."""
 
     @property
     def tick_ns(self) -> int:
-        """One tick, on a member's own clock."""
+        """The length of one tick on a member's own clock."""
         return self.election_ns // self.election_ticks
 
     @property
@@ -124,7 +124,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def machines(self) -> tuple[str, ...]:
-        """All machines: some wait to become members."""
+        """All machines, including the spares."""
         return tuple(f"{self.prefix}{number}" for number in range(self.members + self.spares))
 
 
@@ -149,7 +149,7 @@ _FAULTS: dict[FaultKind, float] = {
     "members": 2,
     "load": 0.7,
 }
-"""The mean number in a run of middling intensity."""
+"""The mean number of faults of each kind in a run of medium intensity."""
 
 
 _WITH_TRANSACTIONS = 0.15
@@ -157,13 +157,13 @@ _WITH_TRANSACTIONS = 0.15
 
 
 def draw_options(rng: Random, transactions: Random) -> Options:
-    """The options of a seed, from its streams `options` and `transactions`."""
+    """Draws a run's options from the seed's random streams `options` and `transactions`."""
     members = rng.choices((1, 2, 3, 4, 5, 6, 7), (4, 4, 32, 8, 36, 6, 10))[0]
     election_ns = rng.choice((60, 100, 150, 250)) * MS
     election_ticks = rng.randint(7, 11)
     check_quorum = rng.random() < 0.8
     pre_vote = rng.random() < 0.85
-    # A lease needs leaders that step down and followers that stay faithful while they hear theirs.
+    # A lease needs check-quorum: an isolated leader must step down, and followers must ignore campaigns.
     reads: ReadMode = rng.choices(("linearizable", "lease", "follower"), (50, 25, 25))[0]
     if reads == "lease":
         check_quorum = True
@@ -174,7 +174,7 @@ def draw_options(rng: Random, transactions: Random) -> Options:
         latency_ns=int(election_ns * rng.choice((0.001, 0.01, 0.05))),
         segment_bytes=rng.choice((2, 4, 16)) * 1024,
     )
-    # Clients that give up before any answer could have come would learn nothing.
+    # A client's timeout must allow for the slowest normal reply, or no operation would ever succeed.
     slowest_ns = int(10 * network.delay_ns * network.asymmetry + 6 * disk.latency_ns + 8 * turn_ns)
     clients = _draw_clients(rng, election_ns, slowest_ns)
     if transactions.random() < _WITH_TRANSACTIONS:
@@ -188,13 +188,13 @@ def draw_options(rng: Random, transactions: Random) -> Options:
         pre_vote=pre_vote,
         check_quorum=check_quorum,
         reads=reads,
-        # A lease is worth a try where clients stay with the leader that they know.
+        # Leases are tested best when clients stay with the leader that they know.
         forward=rng.random() < (0.2 if reads == "lease" else 0.6),
         priorities={f"m{rng.randrange(members)}": 1} if rng.random() < 0.2 else {},
         drift=rng.choice((0.0, 0.01, 0.045)),
         turn_ns=turn_ns,
         snapshot_log_bytes=rng.choice((3, 6, 12, 48)) * 1024,
-        # A snapshot has some tens of values, and is to arrive in tens of parts, not hundreds.
+        # A snapshot has some tens of values, and should arrive in tens of chunks, not hundreds.
         snapshot_chunk_bytes=max(rng.choice((128, 512, 4096)), 8 * clients.value_bytes),
         max_inflight_messages=rng.choice((1, 4, 16)),
         max_entries_bytes_per_message=rng.choice((64, 512, 8192)),
@@ -235,6 +235,6 @@ def _draw_clients(rng: Random, election_ns: int, slowest_ns: int) -> ClientOptio
 
 
 def _draw_faults(rng: Random) -> dict[FaultKind, float]:
-    """Half of the kinds, so that each is also seen alone; some runs are rough and some nearly calm."""
+    """Draws the run's intensity and a random subset of the fault kinds, so that kinds also occur alone."""
     intensity = rng.choice((0.3, 1.0, 1.0, 2.0))
     return {kind: mean * intensity for kind, mean in _FAULTS.items() if rng.random() < 0.6}

@@ -1,8 +1,8 @@
-"""The faults of a run as data: their effects, targets, starts and durations.
+"""Draws the faults of a run as data: their effects, targets, starts and durations.
 
-A plan is drawn whole before the run, from a stream of its own, so any part of it can be left out and
-the rest stays what it was: that is how a failing run is made smaller. An action names its target by
-role (`leader`, `follower`) where it is about the role; who that is shows when the moment has come.
+The whole plan is drawn before the run, from its own random stream. So any action can be left out without
+changing the others, which is how a failing run is shrunk. An action may name its target by role (`leader`,
+`follower`), and the role is resolved to a member when the action starts.
 """
 
 from collections.abc import Sequence
@@ -16,11 +16,11 @@ from faultlab.sim.topologies import Cut, draw_cut
 from .options import FaultKind, Options
 
 MIN_CUT = 1.2
-"""Election timeouts that a partition lasts at least, so that a follower may give its leader up in it."""
+"""The minimum length of a partition, in election timeouts, so that a follower may give up on its leader."""
 
 
 def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
-    """The plan of a seed, from its stream `plan`, in the order of time."""
+    """Draws a run's actions from the seed's random stream `plan`, and returns them in order of time."""
     drafts: list[Action] = []
     kinds: Sequence[FaultKind] = sorted(options.faults)
     for kind in kinds:
@@ -28,7 +28,7 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
             action = _draw(rng, kind, options)
             drafts += [action, *_companions(rng, action, options)]
     drafts.sort(key=lambda action: action.at_ns)
-    return tuple(msgspec.structs.replace(action, id=place) for place, action in enumerate(drafts))
+    return tuple(msgspec.structs.replace(action, id=position) for position, action in enumerate(drafts))
 
 
 def _companions(rng: Random, action: Action, options: Options) -> list[Action]:
@@ -49,9 +49,11 @@ def _companions(rng: Random, action: Action, options: Options) -> list[Action]:
             lasts_ns=options.election_ns * 4,
             voters=(),
         )
-        keep = rng.sample(options.names, 2)
-        away = [name for name in options.machines if name not in keep]
-        return [msgspec.structs.replace(cut, pivot=keep[0], detail="apart", cut=_apart(keep, away))]
+        near_side = rng.sample(options.names, 2)
+        far_side = [name for name in options.machines if name not in near_side]
+        return [
+            msgspec.structs.replace(cut, pivot=near_side[0], detail="apart", cut=_apart(near_side, far_side))
+        ]
     if action.kind == "fsync" and chance < 0.7:
         later_ns = action.at_ns + int(options.election_ns * rng.choice((0.01, 0.1, 0.5)))
         return [msgspec.structs.replace(action, kind="power", at_ns=later_ns, lasts_ns=options.election_ns)]
@@ -59,23 +61,25 @@ def _companions(rng: Random, action: Action, options: Options) -> list[Action]:
 
 
 def _isolation(cut: Action, options: Options, direction: str) -> Action:
-    one = options.names[0]
+    """Returns `cut` as the isolation of its target: of incoming packets, and outgoing ones too if "both"."""
+    pivot = options.names[0]
     others = list(options.machines[1:])
-    grudge = {one: others}
+    grudge = {pivot: others}
     if direction == "both":
-        grudge.update({other: [one] for other in others})
-    return msgspec.structs.replace(cut, pivot=one, detail="isolate", cut=grudge)
+        grudge.update({other: [pivot] for other in others})
+    return msgspec.structs.replace(cut, pivot=pivot, detail="isolate", cut=grudge)
 
 
 def _apart(side: list[str], other: list[str]) -> Cut:
+    """Returns the grudge that separates two groups of machines in both directions."""
     return {**{name: list(other) for name in side}, **{name: list(side) for name in other}}
 
 
 def _poisson(rng: Random, mean: float) -> int:
     """Draws from a Poisson distribution with Knuth's algorithm."""
-    count, left = -1, mean
-    while left >= 0:
-        left -= rng.expovariate(1)
+    count, remaining = -1, mean
+    while remaining >= 0:
+        remaining -= rng.expovariate(1)
         count += 1
     return count
 
@@ -98,6 +102,7 @@ def _draw(rng: Random, kind: FaultKind, options: Options) -> Action:
 
 
 def _draw_target(rng: Random, options: Options) -> tuple[str, int]:
+    """Returns a role or machine name, and a number that picks among the members with that role."""
     chance = rng.random()
     if chance < 0.45:
         return "leader", 0
@@ -119,7 +124,7 @@ def _cut(rng: Random, options: Options) -> dict[str, object]:
 
 
 def _pause(rng: Random, options: Options) -> dict[str, object]:
-    """Draws a pause. With leases it outlasts one, and usually targets the leader."""
+    """Draws a pause. With leases it outlasts the lease, and usually targets the leader."""
     lease = options.reads == "lease"
     lengths = (2.0, 3.0, 4.0) if lease else (0.5, 1.5, 4.0)
     changes: dict[str, object] = {"target": "leader"} if lease and rng.random() < 0.8 else {}
@@ -160,8 +165,11 @@ def _transfer(rng: Random, options: Options) -> dict[str, object]:
 
 
 def _members(rng: Random, options: Options) -> dict[str, object]:
-    """Desired voters; or back-to-back changes sent straight to the leader's core, which shrink the cluster to
-    the leader and a given number of others."""
+    """Draws a membership change: either a new set of voters, or several overlapping changes.
+
+    The overlapping changes go straight to the leader's core, and shrink the cluster to the leader and
+    `amount` other voters.
+    """
     machines = options.machines
     if rng.random() < 0.4:
         return {"target": "leader", "detail": "impatient", "amount": float(rng.randint(1, 3)), "lasts_ns": 0}
@@ -192,3 +200,4 @@ _SPECIAL = {
     "load": _load,
     "powerAll": _all,
 }
+"""The functions that draw the fields of an `Action` which are specific to its kind."""

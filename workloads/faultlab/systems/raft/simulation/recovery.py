@@ -1,10 +1,10 @@
-"""The end of a run: a healthy core majority must make progress, whatever happens outside it.
+"""The end of a run: a healthy majority, the *core*, must make progress whatever happens outside it.
 
-TigerBeetle's simulator ends like this ("liveness mode"): requiring progress once every fault is over says
-little, since a cluster in the field never gets there. So all machines are healed and run for a moment, a core
-is chosen that is a quorum of every configuration in use, and the rest stays faulty (trouble.py) until the run
-is over. Within a bound of virtual time clients have to be served, and the core's members have to know
-everything that was committed before.
+TigerBeetle's simulator ends like this ("liveness mode"). Requiring progress once every fault is over proves
+little, because a production cluster never gets there. So all machines are healed and restarted, and a core is
+chosen that is a quorum of every configuration in use. The other machines get faults that last until the end
+(lasting_faults.py). Within a bound of virtual time, clients must be served, and the core's members must have
+applied everything that was committed before.
 """
 
 from faultlab.systems.raft.simulation.supervisor import Supervisor
@@ -34,27 +34,27 @@ class Recovery:
 
     def run(self) -> None:
         """Runs the recovery phase; a lack of progress within the bound is a violation."""
-        world, options = self._world, self._world.options
-        world.recorder.note("phase", text="recovery")
-        world.network.heal()
-        # A configuration that nobody has any more must not come out of a clogged link: the core is chosen by
-        # those that there are.
-        world.transport.lose_all()
-        for machine in world.machines.values():
+        sim, options = self._world, self._world.options
+        sim.recorder.note("phase", text="recovery")
+        sim.network.heal()
+        # Drop the messages in flight. A clogged link could otherwise deliver a configuration that no member
+        # has now, and the core is chosen only from the current ones.
+        sim.transport.lose_all()
+        for machine in sim.machines.values():
             machine.repair()
         self._supervisor.start_all()
         self.core = self._choose_core()
-        trouble = Trouble(world, self._rng)
-        for name in world.machines:
+        lasting_faults = Trouble(sim, self._rng)
+        for name in sim.machines:
             if name not in self.core:
-                trouble.begin(name)
+                lasting_faults.begin(name)
         self._pool.ask_more(PROGRESS_OPERATIONS)
         self._goal = self._pool.completions + PROGRESS_OPERATIONS
-        self._commit_goal = world.safety.commit
-        world.loop.after(options.election_ns, self._poll)
-        world.loop.run(world.loop.now + options.recovery_ns)
-        if world.observer.violation is None and not (self._done or self._recovered()):
-            world.observer.violated("", self._what_is_missing())
+        self._commit_goal = sim.safety.commit
+        sim.loop.after(options.election_ns, self._poll)
+        sim.loop.run(sim.loop.now + options.recovery_ns)
+        if sim.observer.violation is None and not (self._done or self._recovered()):
+            sim.observer.violated("", self._what_is_missing())
 
     def _choose_core(self) -> tuple[str, ...]:
         """Chooses the healthy machines, leaving out some that no quorum needs."""
@@ -67,7 +67,7 @@ class Recovery:
         return tuple(name for name in self._world.machines if name not in outside)
 
     def _poll(self) -> None:
-        # Once is enough: a leader may be lost again later, to a restart outside or an order to hand over.
+        # Recovering once is enough: a restart outside the core or a transfer may depose the leader again.
         self._done = self._done or self._recovered()
         if self._done and not self._pool.left:
             self._world.loop.stopped = True
@@ -77,7 +77,8 @@ class Recovery:
             self._world.loop.after(self._world.options.election_ns // 2, self._poll)
 
     def _recovered(self) -> bool:
-        """Clients are served again, and every voter of the core has what was committed before."""
+        """Returns whether clients are served again, and the core's voters have applied all
+        earlier commits."""
         leader = self._world.leader()
         if self._pool.completions < self._goal or leader is None:
             return False
@@ -89,22 +90,25 @@ class Recovery:
         )
 
     def _can_talk(self, leader: Process, process: Process) -> bool:
-        """A leader outside the core may have a majority and yet not all of the core: Raft does not guarantee
-        that it makes way for one that could reach more."""
-        network, one, other = self._world.network, leader.machine.name, process.machine.name
-        return network.hears(one, other) and network.hears(other, one)
+        """Returns whether the leader and the process can reach each other.
+
+        A leader outside the core may have a majority without reaching all of the core. Raft does not
+        guarantee that it makes way for a leader that could reach more.
+        """
+        network, leader_name, member_name = self._world.network, leader.machine.name, process.machine.name
+        return network.hears(leader_name, member_name) and network.hears(member_name, leader_name)
 
     def _what_is_missing(self) -> str:
-        world = self._world
+        sim = self._world
         done = self._pool.completions - self._goal + PROGRESS_OPERATIONS
         states = "; ".join(
             f"{process.id} {process.node.core.role} of term {process.node.core.term}, applied"
             f" {process.node.store.applied_index}"
-            for process in world.processes()
+            for process in sim.processes()
         )
         return (
             f"liveness: {done} of {PROGRESS_OPERATIONS} operations succeeded within "
-            f"{world.options.recovery_ns / 1e9:.1f} s after the faults had ended in the core "
+            f"{sim.options.recovery_ns / 1e9:.1f} s after the faults had ended in the core "
             f"({', '.join(self.core)}), and entry {self._commit_goal} was committed before: "
             f"{states or 'no member is running'}"
         )

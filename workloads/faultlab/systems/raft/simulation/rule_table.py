@@ -1,8 +1,8 @@
-"""Every rule that carries safety, and a seed that shows what happens without it.
+"""Lists every rule that safety depends on, with a seed that shows what happens without the rule.
 
-The seeds are in rule_seeds.json, one per rule: with the rule on the run is fine, with it off the invariant
-that the table names is broken. Any change in behaviour invalidates the seeds: `python -m
-faultlab.systems.raft.simulation.rule_table` finds new ones, and reports which rules it has not found.
+The seeds are in rule_seeds.json, one per rule. With the rule on, the run passes; with the rule off, it
+violates the invariant that the table names. Any change in behaviour invalidates the seeds. `python -m
+faultlab.systems.raft.simulation.rule_table` finds new ones, and reports the rules for which it found none.
 """
 
 import sys
@@ -33,7 +33,7 @@ class Found(msgspec.Struct, frozen=True):
 
 
 class Guard(msgspec.Struct, frozen=True):
-    """What a value of `--break-rule` means, in the words of the reference."""
+    """The reference manual's description of one value of `--break-rule`."""
 
     does: str
     """What the guard ensures, and where the paper or the thesis says so."""
@@ -160,33 +160,34 @@ EXPECTED: Mapping[Rule, tuple[str, ...]] = MappingProxyType(
         "ignoreDamage": ("durability",),
     }
 )
-"""Which invariants a rule guards. A run that breaks another one without the rule does not count."""
+"""The invariants that each rule guards. A run that violates a different invariant does not count."""
 
 
 def recorded() -> dict[Rule, Found]:
-    """The table as it is kept."""
+    """Returns the counterexample for each rule from rule_seeds.json."""
     return msgspec.json.decode(files(__package__).joinpath(_DATA).read_bytes(), type=dict[Rule, Found])
 
 
 def shows(rule: Rule, seed: int) -> Found | None:
-    """Returns a finding if the seed violates the rule's invariant only with the rule off; otherwise None."""
-    without = simulate(seed, break_rule=rule)
-    if without.violation is None:
+    """Returns a counterexample if the seed violates the rule's invariant only with the rule off,
+    else None."""
+    outcome = simulate(seed, break_rule=rule)
+    if outcome.violation is None:
         return None
-    invariant = without.violation.partition(":")[0]
+    invariant = outcome.violation.partition(":")[0]
     if invariant not in EXPECTED[rule] or not _passes_with_all_rules(seed):
         return None
-    return Found(seed, invariant, without.violation)
+    return Found(seed, invariant, outcome.violation)
 
 
 @lru_cache(maxsize=64)
 def _passes_with_all_rules(seed: int) -> bool:
-    """Cached, because several rules share a seed."""
+    """Returns whether the seed's run passes with no rule broken. Cached, because rules share seeds."""
     return simulate(seed).ok
 
 
 def find(rule: Rule, first: int = 1, seeds: int = MAX_SEEDS) -> Found | None:
-    """The first seed that shows a rule, among so many."""
+    """Tries `seeds` seeds from `first` on, and returns the first counterexample for the rule, or None."""
     for seed in range(first, first + seeds):
         found = shows(rule, seed)
         if found is not None:
@@ -199,16 +200,16 @@ def main() -> int:
     table: dict[str, Found] = {}
     known = recorded()
     for rule in RULES:
-        before = known.get(rule)
-        found = shows(rule, before.seed) if before is not None else None
+        previous = known.get(rule)
+        found = shows(rule, previous.seed) if previous is not None else None
         found = found or find(rule)
         if found is None:
             sys.stderr.write(f"{rule} was not found within {MAX_SEEDS} seeds\n")
         else:
             table[rule] = found
             sys.stderr.write(f"{rule}: seed {found.seed}, {found.breaks}\n")
-    written = msgspec.json.format(msgspec.json.encode(table), indent=2) + b"\n"
-    Path(__file__).with_name(_DATA).write_bytes(written)
+    document = msgspec.json.format(msgspec.json.encode(table), indent=2) + b"\n"
+    Path(__file__).with_name(_DATA).write_bytes(document)
     return int(len(table) < len(RULES))
 
 

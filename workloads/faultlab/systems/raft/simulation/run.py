@@ -1,11 +1,11 @@
-"""One seed, one run: chaos first, then recovery, then judgement of what the clients saw.
+"""Runs one seed: first chaos, then recovery, and then a check of the clients' history.
 
     outcome = simulate(seed)                    # everything drawn from the seed
     outcome = simulate(seed, plan=some_actions) # the same run with fewer faults
 
-In the chaos phase the plan's faults come and go while clients ask. Then a core majority is well again, and
-the cluster must make progress within a bound of virtual time, whatever goes on outside the core
-(recovery.py). Everything a run does follows from its seed, options and plan.
+In the chaos phase the plan's faults come and go while clients send requests. Then a majority is healed, and
+the cluster must make progress within a bound of virtual time, whatever happens to the other machines
+(recovery.py). A run is fully determined by its seed, options and plan.
 """
 
 from collections.abc import Sequence
@@ -39,8 +39,11 @@ def simulate(
     break_rule: Rule | None = None,
     trace: Trace | None = None,
 ) -> SimulationOutcome:
-    """Runs one seed. Options and plan are drawn from it where they are not given; `break_rule` switches one
-    guard off in all members; `trace` is called with every event."""
+    """Runs one seed, and returns its outcome.
+
+    Options and plan are drawn from the seed unless they are given. `break_rule` switches one guard off in all
+    members. `trace` is called with every event.
+    """
     with collect_garbage_afterwards():
         return RaftRun(seed, options, plan, break_rule, trace).outcome()
 
@@ -51,7 +54,7 @@ def run_seed(seed: int, break_rule: str | None = None) -> SimulationOutcome:
 
 
 def draw(seed: int) -> tuple[Options, tuple[Action, ...]]:
-    """The options and the plan of a seed."""
+    """Returns the options and the fault plan that a seed generates."""
     streams = Streams(seed)
     options = draw_options(streams.options, streams.transactions)
     return options, draw_plan(streams.stream("plan"), options)
@@ -66,7 +69,7 @@ def check_linearizability(world: World[Any], pool: ClientPool) -> None:
 
 
 class RaftRun:
-    """One run, from its beginning to its end."""
+    """One simulated run of a Raft cluster, with its supervisor, clients and faults."""
 
     def __init__(
         self,
@@ -98,7 +101,7 @@ class RaftRun:
         self.recovery = Recovery(self.world, self._supervisor, self._pool)
 
     def outcome(self) -> SimulationOutcome:
-        """Runs it."""
+        """Runs all phases, and returns the outcome."""
         return run_phases(
             self.world,
             start=self._start,
@@ -122,5 +125,5 @@ class RaftRun:
         self.recovery.run()
 
     def _asked(self) -> Sequence[str]:
-        """The machines that clients try: those that have ever had a member."""
+        """Returns the machines that clients send requests to: those that have ever run a member."""
         return [name for name, machine in self.world.machines.items() if machine.lives]

@@ -1,7 +1,7 @@
 """Supervises the cluster: restarts members, starts new ones and replaces those that lost their data.
 
-It does what the operator of the lab does, and by the same order (`POST /membership` to the leader, repeated
-until it is reached), but sees members at once where the operator has to poll.
+The supervisor plays the lab's operator, and sends the same request (`POST /membership` to the leader,
+repeated until the goal is reached). Unlike the operator it sees the members' state directly.
 """
 
 from collections.abc import Iterable
@@ -18,17 +18,17 @@ class Supervisor:
     """Supervises one cluster for the whole run."""
 
     def __init__(self, world: SimWorld, period_ns: int | None = None) -> None:
-        """It acts every `period_ns`, by default twice in an election timeout."""
+        """The supervisor acts every `period_ns`, by default twice per election timeout."""
         self._world = world
         self.wanted: tuple[str, ...] = world.options.names
-        """The voters wanted, by name."""
+        """The names of the desired voters."""
         self.damaged: dict[str, None] = {}
-        """Ids whose data was damaged: the quorum must do without them from then on."""
+        """The ids whose data was damaged, so that quorums must do without them."""
         self.lost: dict[str, None] = {}
         """Ids that were refused a start because of data loss, and must be replaced."""
         self._latest_term = 0
         self.reached = True
-        """Whether the leader last reported that the voters are as wanted."""
+        """Whether the leader last reported that the voters are the desired ones."""
         self._period_ns = period_ns or world.options.election_ns // 2
         world.on_lost_data = self._lost_data
         world.on_ended = self._restart_later
@@ -47,29 +47,35 @@ class Supervisor:
                 self._restart(name)
 
     def want(self, names: Iterable[str]) -> None:
-        """Sets the desired voters."""
         self.wanted = tuple(names)
         self.reached = False
 
     def may_lose(self, names: Iterable[str]) -> bool:
-        """Whether a quorum's data stays good if these machines lose theirs as well: of every configuration
-        that anybody may go by, and while no change of voters is under way that could need them."""
+        """Returns whether these machines can lose their data without endangering a quorum.
+
+        Every configuration in use must keep a majority with intact data, and no membership change may be in
+        progress, because it could need these machines.
+        """
         if not self.reached:
             return False
-        gone = set(names)
+        excluded = set(names)
         return all(
             not configuration.joint
             and not configuration.learners
-            and self._keeps_quorum(configuration.voters, gone)
+            and self._keeps_quorum(configuration.voters, excluded)
             for configuration in self.configurations()
         )
 
     def can_spare(self, names: Iterable[str]) -> bool:
-        """Whether the cluster can do without these machines from now on: a quorum is left of every
-        configuration that anybody may go by, of both halves where there are two, and of the one wanted."""
-        gone = set(names)
-        halves = [half for each in self.configurations() for half in (each.voters, each.outgoing)]
-        return all(self._keeps_quorum(half, gone) for half in (*halves, self.wanted))
+        """Returns whether the cluster can do without these machines from now on.
+
+        A majority must remain of both halves of every configuration in use, and of the desired voters.
+        """
+        excluded = set(names)
+        halves: list[tuple[str, ...]] = []
+        for configuration in self.configurations():
+            halves += (configuration.voters, configuration.outgoing)
+        return all(self._keeps_quorum(half, excluded) for half in (*halves, self.wanted))
 
     def configurations(self) -> list[Configuration]:
         """Returns the committed configuration and every one that a process is using."""
@@ -77,13 +83,15 @@ class Supervisor:
         return [self._world.observer.configuration, *known]
 
     def _keeps_quorum(self, voters: tuple[str, ...], gone: set[str]) -> bool:
+        """Returns whether a majority of `voters` is neither damaged nor on an excluded machine."""
         good = [voter for voter in voters if voter not in self.damaged and name_of(voter) not in gone]
         return not voters or len(good) >= majority(len(voters))
 
     def _poll(self) -> None:
-        world = self._world
-        world.loop.after(self._period_ns, self._poll)
-        leader = world.leader()
+        """Reconciles the processes and the membership with the current leader's configuration."""
+        sim = self._world
+        sim.loop.after(self._period_ns, self._poll)
+        leader = sim.leader()
         if leader is None or leader.machine.paused or leader.node.core.term < self._latest_term:
             return
         self._latest_term = leader.node.core.term
@@ -95,34 +103,34 @@ class Supervisor:
 
     def _bring_in(self, member: str) -> None:
         """Starts a process under the id that the leader assigned, unless one runs."""
-        world, name = self._world, name_of(member)
-        machine = world.machines[name]
+        sim, name = self._world, name_of(member)
+        machine = sim.machines[name]
         process = machine.process
         if "#" in member:
-            world.ids[name] = member
-        if process is not None and process.id != member and world.ids.get(name) == member:
-            world.end(name, power=False, why=f"continues as {member}")
+            sim.ids[name] = member
+        if process is not None and process.id != member and sim.ids.get(name) == member:
+            sim.end(name, power=False, why=f"continues as {member}")
             process = None
         if process is None and not machine.held and member not in self.lost:
-            world.start(name)
+            sim.start(name)
 
     def _dismiss(self, configuration: Configuration) -> None:
         """Stops processes that are no longer in any configuration."""
-        world = self._world
-        committed = world.observer.configuration
+        sim = self._world
+        committed = sim.observer.configuration
         if configuration is not committed and configuration != committed:
             return
         members = configuration.members
-        for process in world.processes():
+        for process in sim.processes():
             if process.id in members:
                 continue
             core = process.node.core
             waits_to_join = not core.configuration.members
             if core.role != "leader" and not waits_to_join:
-                world.end(process.machine.name, power=False, why="removed from the cluster")
+                sim.end(process.machine.name, power=False, why="removed from the cluster")
 
     def _order(self, leader: Process) -> None:
-        """`POST /membership`, as the operator does it."""
+        """Gives the leader the desired membership, as the operator does with `POST /membership`."""
         replace = tuple(self.lost)
         if self.reached and not any(lost in leader.node.core.configuration.members for lost in replace):
             return
@@ -132,14 +140,14 @@ class Supervisor:
             self.reached = True
 
     def _lost_data(self, name: str, member_id: str) -> None:
-        """A member that must not come back has to be replaced."""
+        """Marks a member that lost its data for replacement."""
         del name
         self.damaged[member_id] = None
         self.lost[member_id] = None
         self.reached = False
 
     def _restart_later(self, name: str) -> None:
-        """A process that ended by itself is started again, as a supervisor would."""
+        """Schedules the restart of a process that exited by itself."""
         self._world.loop.after(self._period_ns, self._restart, name)
 
     def _restart(self, name: str) -> None:
@@ -150,7 +158,7 @@ class Supervisor:
             self._restart_later(name)
 
     def is_lost(self, name: str) -> bool:
-        """Whether the machine's present member must not come back."""
+        """Returns whether the machine's current member has lost its data and must be replaced."""
         return self._world.ids.get(name, name) in self.lost
 
     def damage(self, member_id: str) -> None:
@@ -158,5 +166,8 @@ class Supervisor:
         self.damaged[member_id] = None
 
     def damaged_in_use(self) -> bool:
-        """Whether a member that has lost data is still in somebody's configuration."""
-        return any(member in self.damaged for c in self.configurations() for member in c.members)
+        """Returns whether a member that has lost data is still in any configuration in use."""
+        return any(
+            not self.damaged.keys().isdisjoint(configuration.members)
+            for configuration in self.configurations()
+        )

@@ -1,12 +1,12 @@
-"""Faults that persist outside the healthy majority while it must make progress.
+"""Faults that persist outside the healthy majority (the core) while it must make progress.
 
-One kind of trouble for each machine outside, drawn from the seed. None of it may hold up the core for good: a
-member that receives nothing campaigns again and again, one that comes and goes brings later terms with it,
-and a leader that nobody answers has to make way. Pre-vote and check-quorum are there for that (thesis, 6.2
-and 9.6), so where the options leave them out, the troubles that only they can tolerate are left out too:
+Each machine outside the core gets one kind of fault, drawn from the seed. None may block the core for good,
+although a member that receives nothing keeps campaigning, a member that comes and goes brings later terms,
+and a leader that gets no responses has to make way. Pre-vote and check-quorum exist for these cases (thesis,
+6.2 and 9.6). If the options turn them off, the faults that only they can tolerate are left out too:
 
-- without check-quorum a leader that can send but not receive leads for good, and no entry is committed;
-- without either of them any campaign deposes the leader, and somebody who hears nobody never stops.
+- without check-quorum, a leader that can send but not receive leads forever, and no entry is committed;
+- without both, any campaign deposes the leader, and a member that receives nothing never stops campaigning.
 
 Degraded members are excluded too: Raft replaces a silent leader, but keeps one whose heartbeats arrive while
 most other messages are late or lost.
@@ -38,7 +38,7 @@ _OUTSIDE = "outside the core"
 
 
 class Trouble:
-    """The troubles of one run's end; they last until the run is over."""
+    """Injects the faults of the recovery phase, which last until the run is over."""
 
     def __init__(self, world: SimWorld, rng: Random) -> None:
         self._world = world
@@ -51,21 +51,23 @@ class Trouble:
         _DO[kind](self, name)
 
     def is_bearable(self, kind: TroubleKind, name: str) -> bool:
-        """Whether Raft, with the run's options, guarantees progress beside a member in that trouble."""
+        """Returns whether Raft, with the run's options, guarantees progress despite this fault on the
+        machine.
+        """
         options, process = self._world.options, self._world.machines[name].process
         if kind not in ("deaf", "partly cut") or options.check_quorum:
             return True
-        # A leader, or a candidate with votes that have arrived, would lead on unanswered.
+        # Without check-quorum, a leader, or a candidate whose votes have arrived, would lead forever.
         may_lead = process is not None and process.node.core.role in ("leader", "candidate")
         return kind == "deaf" and options.pre_vote and not may_lead
 
     def down(self, name: str) -> None:
-        """Stays without power."""
+        """Cuts the machine's power for good."""
         self._world.machines[name].held[_OUTSIDE] = None
         self._world.end(name, power=True, why="for good")
 
     def restarts(self, name: str) -> None:
-        """Dies and comes back, again and again."""
+        """Stops and starts the machine's process in turn, until the run ends."""
         machine = self._world.machines[name]
         if _OUTSIDE in machine.held:
             del machine.held[_OUTSIDE]
@@ -77,7 +79,7 @@ class Trouble:
         self._later(self.restarts, name)
 
     def paused(self, name: str) -> None:
-        """Stays paused."""
+        """Pauses the machine's process, without resuming it."""
         machine = self._world.machines[name]
         if machine.process is not None:
             machine.pause()
@@ -94,20 +96,20 @@ class Trouble:
         self._later(self.stutters, name)
 
     def deaf(self, name: str) -> None:
-        """Can send but not receive, so it campaigns forever."""
+        """Drops all messages to the machine. It can still send, so it campaigns forever."""
         self._world.network.cut({name: self._others(name)})
 
     def mute(self, name: str) -> None:
-        """Can receive but not send."""
+        """Drops all messages from the machine."""
         self._world.network.cut({other: [name] for other in self._others(name)})
 
     def apart(self, name: str) -> None:
-        """Can neither send nor receive."""
+        """Drops all messages to and from the machine."""
         self.deaf(name)
         self.mute(name)
 
     def partly_cut(self, name: str) -> None:
-        """Has some of its links cut, in either direction."""
+        """Cuts each direction of each of the machine's links with a probability of one half."""
         chance = self._rng.random
         for other in self._others(name):
             self._world.network.cut({name: [other] if chance() < 0.5 else []})
@@ -120,7 +122,7 @@ class Trouble:
             channel.loss = share
 
     def clogged(self, name: str) -> None:
-        """Nothing gets through, and then everything at once, again and again."""
+        """Repeatedly holds back all of the machine's messages for a while, and then releases them at once."""
         until_ns = self._world.loop.now + self._spell_ns()
         for channel in self._channels(name):
             channel.clogged_until = until_ns
@@ -130,7 +132,7 @@ class Trouble:
         self._world.loop.after(self._spell_ns(), action, name)
 
     def _spell_ns(self) -> int:
-        """Long enough for an election."""
+        """Returns a random duration that is long enough for an election."""
         return int(self._world.options.election_ns * self._rng.uniform(2, 8))
 
     def _others(self, name: str) -> list[str]:
@@ -138,8 +140,10 @@ class Trouble:
 
     def _channels(self, name: str) -> list[Channel]:
         network = self._world.network
-        pairs = [pair for other in self._others(name) for pair in ((name, other), (other, name))]
-        return [network.channel(source, target) for source, target in pairs]
+        channels: list[Channel] = []
+        for other in self._others(name):
+            channels += (network.channel(name, other), network.channel(other, name))
+        return channels
 
 
 _DO: dict[TroubleKind, Callable[[Trouble, str], None]] = {

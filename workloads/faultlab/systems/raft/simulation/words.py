@@ -28,12 +28,12 @@ def frame_in_words(event: TraceEvent) -> str:
         except MalformedMessage:
             return f"{len(event.data)} bytes that are not valid messages"
         return "; ".join(message_in_words(message) for message in messages)
-    named = {REQUEST_CHANNEL: "requests passed on", ANSWER_CHANNEL: "answers to requests"}
-    return f"{named.get(channel, f'channel {channel}')} ({len(event.data)} bytes)"
+    channel_names = {REQUEST_CHANNEL: "requests passed on", ANSWER_CHANNEL: "answers to requests"}
+    return f"{channel_names.get(channel, f'channel {channel}')} ({len(event.data)} bytes)"
 
 
 def is_heartbeat(event: TraceEvent) -> bool:
-    """Whether a frame holds nothing but heartbeats or answers to them."""
+    """Returns whether a frame contains only heartbeats and their responses."""
     if int(event.text or 0) != RAFT_CHANNEL:
         return False
     try:
@@ -43,12 +43,14 @@ def is_heartbeat(event: TraceEvent) -> bool:
 
 
 def message_in_words(message: Message) -> str:
-    """One Raft message, with its term."""
+    """Describes one Raft message, including its term."""
     match message:
         case Append():
             first, last = message.prev_index + 1, message.prev_index + len(message.entries)
-            what = f"append {_range(first, last)}" if message.entries else f"append nothing after {first - 1}"
-            return f"{what}, term {message.term}, commit {message.commit}"
+            summary = (
+                f"append {_range(first, last)}" if message.entries else f"append nothing after {first - 1}"
+            )
+            return f"{summary}, term {message.term}, commit {message.commit}"
         case AppendResponse():
             if message.rejected:
                 return f"nothing matches at {message.index}, try {message.hint_index}, term {message.term}"
@@ -58,8 +60,10 @@ def message_in_words(message: Message) -> str:
         case HeartbeatResponse():
             return f"acknowledges the heartbeat, term {message.term}, round {message.round}"
         case VoteRequest():
-            asked = "would I get a vote" if message.pre_vote else "a vote, please"
-            return f"{asked} for term {message.term}? last {message.last_index} of term {message.last_term}"
+            question = "would I get a vote" if message.pre_vote else "a vote, please"
+            return (
+                f"{question} for term {message.term}? last {message.last_index} of term {message.last_term}"
+            )
         case VoteResponse():
             kind = "pre-vote" if message.pre_vote else "vote"
             return f"{kind} {'granted' if message.granted else 'refused'}, term {message.term}"
@@ -72,7 +76,7 @@ def _range(first: int, last: int) -> str:
 
 
 def _plain(name: str) -> str:
-    """`TimeoutNow` as `timeout now`."""
+    """Turns `TimeoutNow` into `timeout now`."""
     return "".join(f" {letter.lower()}" if letter.isupper() else letter for letter in name).strip()
 
 

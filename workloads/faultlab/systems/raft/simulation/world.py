@@ -1,8 +1,8 @@
-"""A Raft cluster in virtual time, before anything goes wrong.
+"""A Raft cluster in virtual time.
 
-The members are the real thing: `RaftNode` on the real core, state machine and storage. What is simulated is
-what lies under them: time, the network, the disk. Faults come from faults.py, and care for members that ended
-from supervisor.py.
+The members run the real code: `RaftNode` with the real core, state machine and storage. Only time, the
+network and the disks are simulated. faults.py injects the faults, and supervisor.py restarts and replaces
+members.
 """
 
 from collections.abc import Callable
@@ -52,7 +52,7 @@ DATA_DIR = Path("/data")
 
 
 class SimWorld(World[RaftNode]):
-    """One cluster and everything around it."""
+    """A simulated Raft cluster: its machines, network and invariant checks."""
 
     def __init__(
         self,
@@ -63,7 +63,7 @@ class SimWorld(World[RaftNode]):
         *,
         keep_events: bool = False,
     ) -> None:
-        """`keep_events`: members keep the events that `/events` would show, which costs time."""
+        """With `keep_events`, members keep the events that `/events` would show, which costs time."""
         super().__init__(
             streams,
             options.machines,
@@ -81,16 +81,16 @@ class SimWorld(World[RaftNode]):
         self.safety = Safety(self.violated)
         self.observer = Observer(self.safety, self.marks, self.recorder)
         self.new_cluster = True
-        """Whether an empty disk is that of a cluster's first start."""
+        """Whether the cluster is still bootstrapping, so that an empty disk does not mean lost data."""
         self.ids: dict[str, str] = {}
-        """The id that a member's settings name, of those that joined later."""
+        """The id in the settings of each member that joined later, by machine name."""
         self.on_lost_data: Callable[[str, str], object] = _ignore
         """Called with machine and id when a member must not come back under its id."""
 
     # Members.
 
     def start(self, name: str) -> bool:
-        """A process on that machine, unless there is one; whether one runs then."""
+        """Starts a process on the machine unless it has one; returns whether one is running."""
         machine = self.machines[name]
         if machine.process is not None:
             return True
@@ -103,7 +103,7 @@ class SimWorld(World[RaftNode]):
             return False
         process = Process(machine, identity.id, self.options.turn_ns)
         try:
-            seen = self._assemble(process, config, identity)
+            view = self._assemble(process, config, identity)
         except StorageError as error:
             machine.files.release_locks()
             if not isinstance(error.__cause__, OSError):
@@ -116,9 +116,9 @@ class SimWorld(World[RaftNode]):
             return False
         self.begin(process)
         self.recorder.note(
-            "started", name, process.id, number=process.life, term=process.node.core.term, index=seen.log.last
+            "started", name, process.id, number=process.life, term=process.node.core.term, index=view.log.last
         )
-        self.observer.started(seen)
+        self.observer.started(view)
         self.begin_ticks(process)
         return True
 
@@ -148,34 +148,34 @@ class SimWorld(World[RaftNode]):
         if recovered.truncated_bytes:
             self.marks.reach("restarted with a torn tail")
         log = self.safety.started(process.id, recovered)
-        seen = ProcessView(process, log, core.configuration)
-        core.observer, core.seen = self.observer, seen
-        watch = SimEventReporter(
+        view = ProcessView(process, log, core.configuration)
+        core.observer, core.seen = self.observer, view
+        reporter = SimEventReporter(
             machine.name, machine.clock, options.tick_ns / 1e9, f"{machine.name}/{process.life}"
         )
-        watch.observer, watch.seen, watch.keeps_events = self.observer, seen, self.keep_events
-        watch.stride = STATE_STRIDE
-        process.watch = watch
+        reporter.observer, reporter.seen, reporter.keeps_events = self.observer, view, self.keep_events
+        reporter.stride = STATE_STRIDE
+        process.watch = reporter
         process.uuid = recovered.uuid
         process.known = dict(recovered.known_peers)
-        watched = cast("Storage", WatchedStorage(storage, partial(self.observer.synced, seen)))
+        instrumented_storage = cast("Storage", WatchedStorage(storage, partial(self.observer.synced, view)))
         process.node = RaftNode(
             config,
             process.id,
             core,
             store,
-            Host(process, machine.clock, watched, process.disk, process.peers),
-            watch,
+            Host(process, machine.clock, instrumented_storage, process.disk, process.peers),
+            reporter,
             lambda error: self.broke(process, error),
         )
-        return seen
+        return view
 
     def ended(self, name: str) -> None:
         """Notifies the observer that a process has ended."""
         self.observer.ended(name)
 
     def config_of(self, name: str) -> RaftConfig:
-        """The settings that a process on that machine is started with."""
+        """Returns the configuration with which a process on this machine starts."""
         del name
         options = self.options
         members = options.machines if not self.new_cluster else options.names
@@ -198,12 +198,12 @@ class SimWorld(World[RaftNode]):
         )
 
     def leader(self) -> Process | None:
-        """The process that leads the latest term, of those that think that they lead."""
+        """Returns the process with the highest term among those that believe they lead, or None."""
         leaders = [process for process in self.processes() if process.node.core.role == "leader"]
         return max(leaders, key=lambda process: process.node.core.term, default=None)
 
     def submit(self, name: str, kind: Kind, command: bytes, slot: Slot) -> bool:
-        """A client's prepared command reaches a machine; False if nobody listens there."""
+        """Delivers a client's prepared command to a machine; returns False if it has no process."""
         process = self.machines[name].process
         if process is None:
             return False
@@ -235,7 +235,7 @@ class SimWorld(World[RaftNode]):
 
     def admits(self, changed: Process) -> bool:
         """Refuses a process whose id was known with other data, unless that guard is off."""
-        # As raft/member.py: reviveEmpty switches the whole guard off.
+        # As in raft/member.py, the deliberate bug reviveEmpty switches the whole guard off.
         if self.break_rule != "reviveEmpty":
             self.loop.after(1, self.refused_by_peer, changed)
             return False
@@ -243,7 +243,7 @@ class SimWorld(World[RaftNode]):
         return True
 
     def refused_by_peer(self, process: Process) -> None:
-        """Another member knows this one's id under other data."""
+        """Ends a process because a peer knows its id with different data."""
         if not process.ended:
             self.marks.reach("wiped member refused")
             self.end(process.machine.name, power=False, why="refused by a peer: its data was lost")
@@ -261,9 +261,9 @@ class SimWorld(World[RaftNode]):
             self.end(name, power=False, why=str(error))
             self._lost(name, process.id)
             return
-        what = f"{type(error).__name__}: {error}" if isinstance(error, RaftError) else repr(error)
-        self.end(name, power=False, why=what)
-        self.violated(process.id, f"member broken: {what}")
+        description = f"{type(error).__name__}: {error}" if isinstance(error, RaftError) else repr(error)
+        self.end(name, power=False, why=description)
+        self.violated(process.id, f"member broken: {description}")
         self.observer.error = self.observer.error or error
 
     def _lost(self, name: str, member_id: str) -> None:
@@ -275,7 +275,7 @@ class SimWorld(World[RaftNode]):
 def core_settings(
     config: RaftConfig, options: Options, member_id: str, log_version: int = LOG_VERSION
 ) -> CoreConfig:
-    """Returns a real member's core settings, with the run's tick length and limits that it can reach."""
+    """Returns a real member's core settings, with the run's tick length and limits small enough to reach."""
     return msgspec.structs.replace(
         core_config(config, member_id),
         election_ticks=options.election_ticks,
@@ -291,4 +291,4 @@ def core_settings(
 
 
 def _ignore(*_: str) -> None:
-    """The default until a supervisor is attached."""
+    """Does nothing. Serves as the default callback until a supervisor is attached."""

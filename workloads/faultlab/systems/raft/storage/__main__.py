@@ -1,7 +1,7 @@
-"""`python -m faultlab.systems.raft.storage DATA_DIR` is `faultlab wal verify` without `faultlab`.
+"""`python -m faultlab.systems.raft.storage DATA_DIR` does the same as `faultlab wal verify`.
 
-The members' image has none. Exits with 0 whenever there is a log, so that an inspection pod counts as
-successful.
+It exists because the members' image has no `faultlab` command. It exits with 0 whenever there is a log, so
+that an inspection pod counts as successful.
 """
 
 import sys

@@ -6,7 +6,7 @@
     DATA_DIR/<id>/snapshots/<index>-<term>.snap
     .../*.new                                unfinished; removed at the next start
 
-Each id has its own, so that a member that was replaced never meets what its former life left behind.
+Each id has its own directory, so that a replaced member never reads the files of its predecessor.
 """
 
 from pathlib import Path
@@ -31,7 +31,7 @@ def segment_name(number: int) -> str:
 
 
 def segment_number(name: str) -> int | None:
-    """The number in a segment's name; None for the name of anything else."""
+    """Returns the number in a segment's file name; None if the name is not a segment's."""
     stem = name.removesuffix(SEGMENT_SUFFIX)
     return int(stem) if name == f"{stem}{SEGMENT_SUFFIX}" and len(stem) == 10 and stem.isdecimal() else None
 
@@ -42,7 +42,7 @@ def snapshot_name(index: int, term: int) -> str:
 
 
 def snapshot_position(name: str) -> tuple[int, int] | None:
-    """Index and term in a snapshot's name; None for the name of anything else."""
+    """Returns (index, term) from a snapshot's file name; None if the name is not a snapshot's."""
     index, _, term = name.removesuffix(SNAPSHOT_SUFFIX).partition("-")
     if not (index.isdecimal() and term.isdecimal()):
         return None
@@ -50,33 +50,41 @@ def snapshot_position(name: str) -> tuple[int, int] | None:
 
 
 def list_if_there(files: FileSystem, directory: Path) -> list[str]:
-    """The names in it, sorted; none where there is no such directory."""
+    """Returns the sorted names in a directory; an empty list if it does not exist."""
     return files.listdir(directory) if files.exists(directory) else []
 
 
 def segments_in(files: FileSystem, member_dir: Path) -> dict[int, Path]:
-    """The segments of one id, by their number, in order."""
+    """Returns the paths of one id's segments by their number, in ascending order."""
     wal = member_dir / WAL
-    numbers = {segment_number(name): wal / name for name in list_if_there(files, wal)}
-    return {number: numbers[number] for number in sorted(n for n in numbers if n is not None)}
+    segments: dict[int, Path] = {}
+    for name in list_if_there(files, wal):
+        if (number := segment_number(name)) is not None:
+            segments[number] = wal / name
+    return dict(sorted(segments.items()))
 
 
 def snapshots_in(files: FileSystem, member_dir: Path) -> dict[tuple[int, int], Path]:
-    """The snapshots of one id, by index and term, in order."""
+    """Returns the paths of one id's snapshots by (index, term), in ascending order."""
     folder = member_dir / SNAPSHOTS
-    found = {snapshot_position(name): folder / name for name in list_if_there(files, folder)}
-    return {position: found[position] for position in sorted(p for p in found if p is not None)}
+    snapshots: dict[tuple[int, int], Path] = {}
+    for name in list_if_there(files, folder):
+        if (position := snapshot_position(name)) is not None:
+            snapshots[position] = folder / name
+    return dict(sorted(snapshots.items()))
 
 
 def is_initialised(files: FileSystem, data_dir: Path, member: NodeId) -> bool:
-    """Whether `member` has begun a log here. A directory whose creation a crash interrupted does not count:
-    nothing was acknowledged in it."""
+    """Returns whether `member` has started a log here.
+
+    A directory whose creation was interrupted by a crash does not count: nothing was acknowledged from it.
+    """
     member_dir = data_dir / member
     return bool(segments_in(files, member_dir) or snapshots_in(files, member_dir))
 
 
 def ids_of(files: FileSystem, data_dir: Path, name: str) -> list[NodeId]:
-    """The ids of the member `name` that have begun a log here, the newest last."""
+    """Returns the ids of the member `name` that have started a log here, newest last."""
     found = [
         other
         for other in list_if_there(files, data_dir)
@@ -86,8 +94,10 @@ def ids_of(files: FileSystem, data_dir: Path, name: str) -> list[NodeId]:
 
 
 def remove_older(files: FileSystem, data_dir: Path, member: NodeId) -> list[NodeId]:
-    """Removes what earlier ids of the same name have left; gives them back. For a voter only: until then
-    nobody else may have what is removed."""
+    """Removes the directories of earlier ids with the same name, and returns these ids.
+
+    Call it only once `member` is a voter. Until then the removed data might be the only copy.
+    """
     older = [other for other in ids_of(files, data_dir, name_of(member)) if age_of(other) < age_of(member)]
     for other in older:
         _remove_tree(files, data_dir / other)
@@ -97,7 +107,7 @@ def remove_older(files: FileSystem, data_dir: Path, member: NodeId) -> list[Node
 
 
 def remove_unfinished(files: FileSystem, member_dir: Path) -> None:
-    """Removes files that never got their name."""
+    """Removes the temporary files that were never renamed to their final name."""
     for folder in (member_dir / WAL, member_dir / SNAPSHOTS):
         for name in list_if_there(files, folder):
             if name.endswith(UNFINISHED_SUFFIX):
@@ -105,8 +115,10 @@ def remove_unfinished(files: FileSystem, member_dir: Path) -> None:
 
 
 def _remove_tree(files: FileSystem, member_dir: Path) -> None:
-    """Snapshots first, then segments from the oldest: a crash in between leaves a log that is refused for
-    what is missing, not one that looks whole."""
+    """Removes one id's directory: snapshots first, then segments from the oldest.
+
+    A crash in between then leaves a log that is refused as incomplete, not one that looks intact.
+    """
     for name in list_if_there(files, member_dir):
         folder = member_dir / name
         for inner in files.listdir(folder):
@@ -116,7 +128,6 @@ def _remove_tree(files: FileSystem, member_dir: Path) -> None:
 
 
 def age_of(member: NodeId) -> int:
-    """The index in an id; 0 for that of a member from the beginning. Of two ids of one name the higher one
-    is the later."""
+    """Returns the N in the id `name#N`, or 0 for a founding member. A higher N means a later id."""
     _, _, index = member.partition("#")
     return int(index) if index.isdecimal() else 0

@@ -10,7 +10,7 @@ class StorageError(RaftError):
 
 
 class DamagedLog(StorageError):
-    """Bytes that were synced once are not what was written. Nothing is repaired by guessing."""
+    """Data that was synced differs from what was written. The log is never repaired by guessing."""
 
     def __init__(self, path: Path, offset: int, what: str) -> None:
         super().__init__(

@@ -10,11 +10,11 @@ from .groups import GroupBody, Reset
 
 
 class Gathering(ABC):
-    """A log as `Storage` writes to it; where the bytes go is for a subclass to say."""
+    """The log as `Storage` writes to it. Buffers records; a subclass decides where their bytes go."""
 
     def __init__(self, peers: dict[NodeId, str]) -> None:
         self.peers = peers
-        """The uuids of others' data."""
+        """The uuid of each peer's data."""
         self.appended_bytes = 0
         """Bytes submitted to the disk since the start."""
         self._gathered = False
@@ -34,45 +34,48 @@ class Gathering(ABC):
     def pending_bytes(self) -> int:
         """Payload bytes that are batched but not yet submitted to the disk."""
         entries = self._new_entries
-        for at in range(self._counted, len(entries)):
-            self._counted_bytes += len(entries[at].data)
+        for position in range(self._counted, len(entries)):
+            self._counted_bytes += len(entries[position].data)
         self._counted = len(entries)
         return self._counted_bytes
 
     def add_entries(self, entries: list[Entry]) -> None:
-        """One at least. Each replaces what the log has from its index on."""
+        """Buffers at least one entry. Each entry replaces the log from its index on."""
         self._new_entries += entries
         self._new_max_index = max(self._new_max_index, entries[-1].index)
         self._gathered = True
 
     def add_hard_state(self, state: HardState) -> None:
-        """Replaces the last one."""
+        """Buffers a hard state that replaces the previous one."""
         self._new_hard_state = state
         self._gathered = True
 
     def add_peer(self, peer: NodeId, uuid: str) -> None:
-        """Adds to what is known of others."""
+        """Buffers the uuid of a peer's data."""
         self.peers[peer] = uuid
         self._new_peers[peer] = uuid
         self._gathered = True
 
     def reset(self, reset: Reset) -> None:
-        """The log continues after a snapshot that is installed by a job given before this group's."""
+        """Restarts the log after a snapshot, and drops the buffered entries.
+
+        The job that installs the snapshot must be queued before the job of this batch.
+        """
         self._new_reset = reset
         self._forget_entries()
         self._gathered = True
 
     @abstractmethod
     def take(self) -> Callable[[], None] | None:
-        """The job that makes durable what was gathered; None if nothing was."""
+        """Empties the buffer, and returns the disk job that makes it durable; None if it was empty."""
 
     @abstractmethod
     def drop_until(self, index: int, disk: DiskQueue, done: Callable[[], None]) -> None:
-        """Entries up to `index` are no longer needed."""
+        """Frees the space of the entries up to `index`, which are no longer needed, and then calls `done`."""
 
     @abstractmethod
     def close(self) -> None:
-        """Writes what was gathered. No job may be under way."""
+        """Writes the buffered records. No disk job may be in progress."""
 
     def _take_body(self) -> GroupBody:
         """Returns the buffered records and clears the buffer."""

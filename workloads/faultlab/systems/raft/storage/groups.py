@@ -1,25 +1,25 @@
 """The write-ahead log's format: groups, each made durable by one write and one sync.
 
-A segment is a file of a fixed size, zeros at first, with one group after another in it. A group begins at
-a multiple of 512 bytes (SECTOR_BYTES) and fills its last sector up with zeros, so no sector that was synced
-is ever written again. Little endian:
+A segment is a file of a fixed size, initially zeros, that contains one group after another. A group begins at
+a multiple of 512 bytes (SECTOR_BYTES) and pads its last sector with zeros, so a synced sector is never
+written again. The header, little endian:
 
     magic         4 bytes  b"FLG1"
-    header crc    uint32   CRC32C of the rest of the header, begun with the log's salt
-    number        uint64   of the group: one more than the one before, in this segment or the last
-    offset        uint64   in the file, of this group: a copy in another place is none
-    segment       uint32   the file's own number: likewise
-    length        uint32   of the body
-    zero sectors  uint32   how many of the group's sectors consist of zeros, as it was written
-    body crc      uint32   CRC32C of the body and of the zeros that fill the last sector
-    previous      uint32   the header crc of the group before: a group of another past does not follow
+    header crc    uint32   CRC32C of the rest of the header, seeded with the log's salt
+    number        uint64   the previous group's number plus one, also across segments
+    offset        uint64   the group's offset in the file, so that a copy elsewhere is invalid
+    segment       uint32   the file's number, for the same reason
+    length        uint32   the length of the body
+    zero sectors  uint32   how many of the group's sectors were written as all zeros
+    body crc      uint32   CRC32C of the body and its padding
+    previous      uint32   the previous group's header crc, so that a leftover group does not chain
 
-The body is a MessagePack array, `GroupBody`. One CRC for a group and one call that encodes or decodes all its
-entries are what makes an entry cost a tenth of a microsecond. The header lies within one sector, so it
-is there whole or not at all, and what it says of its group can be relied on even where the body is torn.
+The body is a MessagePack array, `GroupBody`. One CRC per group, and one call to encode or decode all its
+entries, keep the cost of an entry at a tenth of a microsecond. The header lies within one sector, so it is
+either complete or absent, and can be relied on even if the body is torn.
 
-The salt is made from the log's uuid: what clients store cannot look like a group by accident or by design.
-The first group of each segment (`GroupBody.owner`) has none, as the uuid is in it.
+The salt is derived from the log's uuid, so clients' data cannot look like a group by accident or by design.
+The first group of each segment has no salt, because it contains the uuid (`GroupBody.owner`).
 """
 
 import struct
@@ -35,7 +35,7 @@ from ..checksum import crc32c, extend_crc32c
 SECTOR_BYTES = 512
 MAGIC = b"FLG1"
 FORMAT = 2
-"""1 was a single file of records, each with a CRC-32 of its own."""
+"""The version of this format. Format 1 was a single file of records, each with its own CRC-32."""
 
 _PREFIX = struct.Struct("<4sI")
 _REST = struct.Struct("<QQIIIII")
@@ -51,15 +51,18 @@ class Owner(msgspec.Struct, frozen=True, array_like=True):
     cluster: str
     member: NodeId
     uuid: str
-    """Made when the directory was; who knows the id under another one knows that its data was lost."""
+    """Generated with the directory.
+
+    A peer that knows this id under another uuid can tell that data was lost.
+    """
     bootstrap: Configuration
-    """The configuration that this member began with, that of the snapshot of index 0."""
+    """The configuration that this member started with, which is that of the snapshot of index 0."""
     segment_bytes: int
     """The size that this segment was given."""
 
 
 class Reset(msgspec.Struct, frozen=True, array_like=True):
-    """A snapshot was installed: the log continues after `index`, and holds nothing of before."""
+    """Records that a snapshot was installed: the log restarts after `index`, without any earlier entries."""
 
     index: int
     term: int
@@ -70,10 +73,10 @@ class GroupBody(msgspec.Struct, array_like=True, frozen=True):
 
     reset: Reset | None = None
     entries: list[Entry] = []
-    """Each replaces what the log had from its index on."""
+    """Each entry replaces the log from its index on."""
     hard_state: HardState | None = None
     peers: dict[NodeId, str] = {}
-    """uuids that this member has learned; they add to those of before."""
+    """Newly learned uuids of peers, in addition to those of earlier groups."""
     owner: Owner | None = None
 
 
@@ -91,7 +94,7 @@ class GroupHeader(NamedTuple):
 
     @property
     def end(self) -> int:
-        """Where the next group begins."""
+        """The offset at which the next group begins."""
         return padded(self.offset + HEADER_BYTES + self.length)
 
 
@@ -105,7 +108,7 @@ class Place(NamedTuple):
     salt: int
 
     def after(self, header: GroupHeader) -> "Place":
-        """The place behind the group that is at this one."""
+        """Returns the position that follows the group with this header."""
         return Place(self.segment, header.end, header.number + 1, header.crc, self.salt)
 
 
@@ -114,7 +117,7 @@ _decode = msgspec.msgpack.Decoder(GroupBody).decode
 
 
 def padded(size: int) -> int:
-    """`size` filled up to whole sectors."""
+    """Returns `size` rounded up to whole sectors."""
     return -(-size // SECTOR_BYTES) * SECTOR_BYTES
 
 
@@ -124,16 +127,16 @@ def salt_of(uuid: str) -> int:
 
 
 def encode_body(body: GroupBody) -> bytes:
-    """The body of a group; it does not know its place yet."""
+    """Encodes a group's body, which does not depend on the group's position."""
     return _encode(body)
 
 
 def encode_group(place: Place, body: bytes) -> tuple[bytes, GroupHeader]:
-    """The bytes of a group at `place`, whole sectors of them."""
+    """Returns the bytes of a group at `position`, padded to whole sectors, and the group's header."""
     length = len(body)
     size = padded(HEADER_BYTES + length)
     content = body + bytes(size - HEADER_BYTES - length)
-    # A run of zeros that fills no sector counts as none; so the exact count is needed seldom.
+    # The fast substring search rules out zero sectors, so the exact count is seldom needed.
     zeros = _zero_sectors_behind_header(content) if ZERO_SECTOR in content else 0
     fields = (place.number, place.offset, place.segment, length, zeros, crc32c(content), place.previous)
     rest = _REST.pack(*fields)
@@ -142,9 +145,9 @@ def encode_group(place: Place, body: bytes) -> tuple[bytes, GroupHeader]:
 
 
 def read_header(data: bytes, at: int, salt: int) -> GroupHeader | None:
-    """The header that is at byte `at` of a segment, its CRC verified; None if there is none.
+    """Returns the header at byte `offset` of a segment; None unless there is one with a valid CRC.
 
-    Where it belongs (`offset`, `segment`) is for the caller to compare.
+    The caller must check that the header's `offset` and `segment` match where it was found.
     """
     if at + HEADER_BYTES > len(data) or data[at : at + 4] != MAGIC:
         return None
@@ -156,7 +159,7 @@ def read_header(data: bytes, at: int, salt: int) -> GroupHeader | None:
 
 
 def body_is_whole(data: bytes, header: GroupHeader) -> bool:
-    """Whether the body is in `data`, and is what was written."""
+    """Returns whether `data` contains the group's complete body, with the right checksum."""
     content = data[header.offset + HEADER_BYTES : header.end]
     return len(content) == header.end - header.offset - HEADER_BYTES and crc32c(content) == header.body_crc
 
@@ -171,8 +174,10 @@ def decode_body(data: bytes, header: GroupHeader) -> GroupBody:
 
 
 def count_zero_sectors(data: bytes, start: int, end: int) -> int:
-    """How many whole sectors from `start`, a sector's beginning, to `end` are zeros."""
-    return sum(data[at : at + SECTOR_BYTES] == ZERO_SECTOR for at in range(start, end, SECTOR_BYTES))
+    """Counts the all-zero sectors from `start`, which must be a sector boundary, up to `end`."""
+    return sum(
+        data[offset : offset + SECTOR_BYTES] == ZERO_SECTOR for offset in range(start, end, SECTOR_BYTES)
+    )
 
 
 def _zero_sectors_behind_header(content: bytes) -> int:

@@ -25,7 +25,7 @@ State: TypeAlias = Literal["ok", "torn", "damaged"]
 
 MAX_ATTEMPTS = 20
 PAUSE_S = 0.15
-"""Longer than a sync takes; a member that runs is done with a group by then."""
+"""The pause between attempts. It is longer than a sync, so a running member has finished its group."""
 
 
 class Range(msgspec.Struct, rename="camel"):
@@ -35,7 +35,7 @@ class Range(msgspec.Struct, rename="camel"):
     last: int
 
     def take(self, first: int, last: int) -> None:
-        """Grows so far that both are in it."""
+        """Extends the range so that it includes `first` and `last`."""
         self.first = min(self.first, first)
         self.last = max(self.last, last)
 
@@ -77,7 +77,7 @@ class SnapshotReport(msgspec.Struct, rename="camel"):
 
 
 class WalReport(msgspec.Struct, rename="camel"):
-    """One id's directory."""
+    """The result of inspecting one id's directory."""
 
     directory: str
     state: State
@@ -87,27 +87,27 @@ class WalReport(msgspec.Struct, rename="camel"):
     offset: int | None
     """The offset of the problem."""
     a_start_would: str
+    """What starting the member would do. Completes the sentence "A start would ..."."""
     cluster: str | None = None
     member: NodeId | None = None
     uuid: str | None = None
     hard_state: HardState | None = None
     snapshot_index: int = 0
     entries: Range | None = None
-    """Behind the snapshot: what a start hands to the core."""
+    """The entries after the snapshot, which a start would pass to the core."""
     configuration: Configuration | None = None
-    """The latest in the log, committed or not, else the snapshot's."""
+    """The latest configuration in the log, committed or not, or else the snapshot's."""
     known_peers: dict[NodeId, str] = {}
     segments: list[SegmentReport] = []
     snapshots: list[SnapshotReport] = []
     last_groups: list[GroupReport] = []
 
     def verdict(self) -> tuple[str, str]:
-        """The state in words, and the rest of the sentence: where and what is wrong, and what a start would
-        do."""
-        place = "" if self.file is None else f" at {self.file}:{self.offset}: {self.what}"
+        """Returns a sentence in two pieces: the state, and then the problem and what a start would do."""
+        location = "" if self.file is None else f" at {self.file}:{self.offset}: {self.what}"
         return (
             "torn tail" if self.state == "torn" else self.state,
-            f"{place}. A start would {self.a_start_would}.",
+            f"{location}. A start would {self.a_start_would}.",
         )
 
 
@@ -120,7 +120,7 @@ class KeepsChanging(Exception):
 
 
 def member_directories(files: FileSystem, directory: Path) -> list[Path]:
-    """The ids' directories that `directory` is or holds; raises NothingHere."""
+    """Returns the ids' directories in `directory`, or the one that it is or is part of; raises NoLogFound."""
     if not files.exists(directory):
         raise NothingHere(f"there is no directory {directory}; name a member's data directory")
     try:
@@ -136,22 +136,27 @@ def member_directories(files: FileSystem, directory: Path) -> list[Path]:
         return found
     if files.exists(directory / OLD_LOG):
         raise NothingHere(f"{directory / OLD_LOG} is a log of format 1, which this version does not read")
-    held = f"it holds {', '.join(names[:5])}{', ...' if len(names) > 5 else ''}" if names else "it is empty"
+    contents = "it is empty"
+    if names:
+        contents = f"it holds {', '.join(names[:5])}{', ...' if len(names) > 5 else ''}"
     raise NothingHere(
-        f"{directory} is not a member's data directory: {held}; expected an id's directory (`demo-0`) with "
+        f"{directory} is not a member's data directory: {contents}; expected an id's directory (`demo-0`) with "
         "`wal` in it, or one that contains such directories"
     )
 
 
 def inspect_directory(files: FileSystem, member_dir: Path, last_groups: int = 0) -> WalReport:
-    """Inspects one id's directory until it is whole or shows the same problem twice; raises KeepsChanging."""
-    before = None
+    """Inspects one id's directory until it is intact or shows the same problem twice.
+
+    The report lists the last `last_groups` groups. Raises LogKeepsChanging after `MAX_ATTEMPTS` reads.
+    """
+    previous_problem = None
     for _ in range(MAX_ATTEMPTS):
         report = _inspect_once(files, member_dir, last_groups)
         problem = (report.file, report.offset, report.what)
-        if report.state == "ok" or problem == before:
+        if report.state == "ok" or problem == previous_problem:
             return report
-        before = problem
+        previous_problem = problem
         time.sleep(PAUSE_S)
     raise KeepsChanging(
         f"{member_dir} changed during each of {MAX_ATTEMPTS} reads; try again, or stop the member first"
@@ -171,18 +176,19 @@ def _inspect_once(files: FileSystem, member_dir: Path, last_groups: int) -> WalR
 
 
 def _inspect_snapshots(files: FileSystem, member_dir: Path, report: WalReport) -> SnapshotMeta | None:
+    """Adds all snapshots to the report, and returns the latest; raises DamagedLog if that one is damaged."""
     latest: SnapshotMeta | None = None
     damaged: DamagedLog | None = None
     for (index, term), path in snapshots_in(files, member_dir).items():
-        found = SnapshotReport(path.name, index, term, 0, "", None)
+        snapshot_report = SnapshotReport(path.name, index, term, 0, "", None)
         damaged = None
         try:
             latest = read_meta(files, path)
-            found.bytes, found.checksum = latest.size, f"{latest.checksum:08x}"
+            snapshot_report.bytes, snapshot_report.checksum = latest.size, f"{latest.checksum:08x}"
             verify(files, path, latest)
         except DamagedLog as error:
-            damaged, found.damage = error, error.what
-        report.snapshots.append(found)
+            damaged, snapshot_report.damage = error, error.what
+        report.snapshots.append(snapshot_report)
     if damaged is not None:
         raise damaged
     return latest
@@ -191,10 +197,12 @@ def _inspect_snapshots(files: FileSystem, member_dir: Path, report: WalReport) -
 def _inspect_log(
     files: FileSystem, member_dir: Path, report: WalReport, snapshot: SnapshotMeta | None, last_groups: int
 ) -> None:
+    """Replays the log and adds its contents to the report; raises DamagedLog if a start would refuse it."""
     segments = segments_in(files, member_dir)
     if not segments:
         raise DamagedLog(member_dir / "wal", 0, "there are snapshots, but no segment of the log")
-    owner = read_start(files, *next((path, number) for number, path in segments.items())).owner
+    first_number, first_path = next(iter(segments.items()))
+    owner = read_start(files, first_path, first_number).owner
     report.cluster, report.member, report.uuid = owner.cluster, owner.member, owner.uuid
     snapshot = snapshot or SnapshotMeta(configuration=owner.bootstrap)
     report.snapshot_index, report.configuration = snapshot.index, snapshot.configuration
@@ -262,15 +270,15 @@ def _add_to_segment(report: WalReport, segment: Segment, group: GroupReport) -> 
         report.segments.append(
             SegmentReport(segment.path.name, 0, segment.size, Range(group.number, group.number))
         )
-    held = report.segments[-1]
-    held.bytes_used = group.offset + group.bytes
-    held.groups.take(group.number, group.number)
+    segment_report = report.segments[-1]
+    segment_report.bytes_used = group.offset + group.bytes
+    segment_report.groups.take(group.number, group.number)
     for name in ("entries", "terms"):
-        new, old = getattr(group, name), getattr(held, name)
+        new, old = getattr(group, name), getattr(segment_report, name)
         if new is not None and old is not None:
             old.take(new.first, new.last)
         elif new is not None:
-            setattr(held, name, Range(new.first, new.last))
+            setattr(segment_report, name, Range(new.first, new.last))
 
 
 def _blame(report: WalReport, state: State, what: str, path: Path, offset: int) -> None:

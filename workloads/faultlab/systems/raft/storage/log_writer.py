@@ -1,12 +1,12 @@
 """Writes the log: each batch becomes a group, and groups are appended to segments.
 
-The loop decides where everything goes, and a job does it; jobs run one after another in the order given, so
-what the loop knows of the log is always ahead of the disk, and never wrong unless a job failed, which ends
-the member.
+The event loop decides where each group goes, and a disk job writes it. Jobs run one at a time in order, so
+the loop's view of the log is always ahead of the disk. That view is wrong only if a job failed, and then the
+member exits.
 
-A segment is made of zeros at its full size before it gets its name. On ext4 and xfs the first write to a
-preallocated block still changes metadata, which fdatasync then has to wait for; so the writer now and then
-writes zeros a bit ahead, together with a group, and the groups after it only overwrite.
+A segment is allocated as zeros at its full size before it is renamed to its final name. On ext4 and xfs the
+first write to a preallocated block still changes metadata, which fdatasync then has to wait for. So the
+writer periodically writes zeros ahead, together with a group, and the following groups only overwrite.
 """
 
 from collections.abc import Callable
@@ -32,11 +32,11 @@ class StorageSettings(msgspec.Struct, frozen=True):
     segment_bytes: int = 64 * 1024 * 1024
     """The size of a segment file. A group that does not fit gets a larger segment."""
     fill_bytes: int = 256 * 1024
-    """How much is overwritten with zeros ahead of the groups at a time; 0: nothing."""
+    """How many bytes of zeros are written ahead of the groups at a time; 0 turns this off."""
 
 
 class LogWriter(Gathering):
-    """Gathers, and writes group after group."""
+    """Writes each batch of records as one group of the write-ahead log."""
 
     def __init__(
         self,
@@ -46,7 +46,7 @@ class LogWriter(Gathering):
         settings: StorageSettings,
         break_rule: Rule | None = None,
     ) -> None:
-        """Call `go_on` next."""
+        """Creates a writer that is not ready for use until `resume` is called."""
         super().__init__({})
         self._files = files
         self._folder = member_dir / WAL
@@ -68,8 +68,7 @@ class LogWriter(Gathering):
         hard_state: HardState | None,
         peers: dict[NodeId, str],
     ) -> None:
-        """Takes over a log that was read back, whose last segment is `file`; `place` is where it
-        continues."""
+        """Continues a recovered log at `position`. `file` is the open last segment."""
         self._segments = segments
         self._place = place
         self._file = file
@@ -83,37 +82,37 @@ class LogWriter(Gathering):
         return sum(segment.size for segment in self._segments[:-1]) + self._place.offset
 
     def take(self) -> Callable[[], None] | None:
-        """The job that makes durable what was gathered; None if nothing was."""
+        """Empties the buffer, and returns the disk job that writes it as one group; None if it was empty."""
         if not self._gathered:
             return None
         new_max_index, new_peers = self._new_max_index, self._new_peers
-        gathered = self._take_body()
-        body = encode_body(gathered)
-        cut = None
+        batch = self._take_body()
+        body = encode_body(batch)
+        new_segment = None
         if self._place.offset + padded(HEADER_BYTES + len(body)) > self._segments[-1].size:
-            cut = self._cut(padded(HEADER_BYTES + len(body)), new_peers)
+            new_segment = self._cut(padded(HEADER_BYTES + len(body)), new_peers)
         offset = self._place.offset
         data, header = encode_group(self._place, body)
         self._place = self._place.after(header)
         self.appended_bytes += len(data)
         if self._place.offset > self._filled:
             data += self._zeros_ahead()
-        if gathered.entries:
+        if batch.entries:
             segment = self._segments[-1]
             segment.max_index = max(segment.max_index, new_max_index)
-        if gathered.hard_state is not None:
-            self._hard_state = gathered.hard_state
-        return partial(self._write, cut, offset, data)
+        if batch.hard_state is not None:
+            self._hard_state = batch.hard_state
+        return partial(self._write, new_segment, offset, data)
 
     def drop_until(self, index: int, disk: DiskQueue, done: Callable[[], None]) -> None:
-        """Removes the segments at the log's beginning that hold only entries up to `index`."""
-        dropped = []
+        """Removes the oldest segments if they contain only entries up to `index`, and then calls `done`."""
+        dropped: list[Path] = []
         while len(self._segments) > 1 and self._segments[0].max_index <= index:
             dropped.append(self._segments.pop(0).path)
         disk.run(partial(self._remove, dropped), done)
 
     def close(self) -> None:
-        """Writes what was gathered and closes the file. No job may be under way."""
+        """Writes the buffered records and closes the file. No disk job may be in progress."""
         job = self.take()
         if job is not None:
             job()
@@ -121,22 +120,27 @@ class LogWriter(Gathering):
             self._file.close()
 
     def _cut(self, group_bytes: int, new_peers: dict[NodeId, str]) -> tuple[Segment, bytes]:
-        """Plans the next segment: it, and its first group. `new_peers` come in the group behind that."""
-        place = Place(self._place.segment + 1, 0, self._place.number, self._place.previous, 0)
+        """Plans the next segment, and returns it with the bytes of its first group.
+
+        That group omits `new_peers`, because the group after it contains them.
+        """
+        position = Place(self._place.segment + 1, 0, self._place.number, self._place.previous, 0)
         peers = {peer: uuid for peer, uuid in self.peers.items() if peer not in new_peers}
         segment, data, self._place = plan_segment(
-            self._folder, place, self._owner, self._settings, self._hard_state, peers, group_bytes
+            self._folder, position, self._owner, self._settings, self._hard_state, peers, group_bytes
         )
         self._segments.append(segment)
         self._filled = 0
         return segment, data
 
     def _zeros_ahead(self) -> bytes:
+        """Returns the zeros to write after the current group, and records that they are written."""
         end = min(self._place.offset + self._settings.fill_bytes, self._segments[-1].size)
         self._filled = end
         return bytes(end - self._place.offset)
 
     def _write(self, cut: tuple[Segment, bytes] | None, offset: int, data: bytes) -> None:
+        """Runs as a disk job: creates the new segment, if any, and writes and syncs one group."""
         if cut is not None:
             segment, first_group = cut
             if self._file is not None:
@@ -165,8 +169,11 @@ def plan_segment(
     peers: dict[NodeId, str] | None = None,
     group_bytes: int = 0,
 ) -> tuple[Segment, bytes, Place]:
-    """A segment that begins at `place` with room for `group_bytes`; its first group, which repeats what older
-    segments take with them when they are dropped; and the place behind that."""
+    """Plans a segment at `position` with room for a group of `group_bytes`.
+
+    Returns the segment, the bytes of its first group, and the position after that group. The first group
+    repeats the hard state and the peers, which would otherwise be lost when older segments are dropped.
+    """
     size = padded(settings.segment_bytes)
     while True:
         body = GroupBody(
@@ -185,7 +192,7 @@ def plan_segment(
 def create_segment(
     files: FileSystem, segment: Segment, first_group: bytes, break_rule: Rule | None = None
 ) -> File:
-    """Makes the file whole under another name, then gives it its own; open."""
+    """Writes and syncs a segment under a temporary name, renames it, and returns it as an open file."""
     unfinished = segment.path.with_suffix(UNFINISHED_SUFFIX)
     file = files.open(unfinished, create=True)
     file.preallocate(segment.size)
@@ -198,7 +205,10 @@ def create_segment(
 
 
 def sync(file: File, break_rule: Rule | None) -> None:
-    """Syncs without retrying: after a failure the pages may be clean and the data gone."""
+    """Syncs without retrying, because after a failure the pages may be marked clean and the data lost.
+
+    Only the deliberate bug retryFailedSync retries.
+    """
     try:
         file.sync()
     except OSError:

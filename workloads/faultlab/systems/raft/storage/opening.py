@@ -31,7 +31,7 @@ _ZEROING_BYTES = 1024 * 1024
 
 
 class Opened(msgspec.Struct, frozen=True):
-    """A log that was read back and made good; it continues at `place` in `file`."""
+    """A log that was replayed and repaired. Writing continues at `place` in `file`."""
 
     owner: Owner
     segments: list[Segment]
@@ -41,7 +41,7 @@ class Opened(msgspec.Struct, frozen=True):
     snapshot: SnapshotMeta
     entries: list[Entry]
     follows: bool
-    """Whether the log reaches the snapshot; if not, the next group has to record a restart."""
+    """Whether the log continues the snapshot. If not, the next group must record a `Reset`."""
     hard_state: HardState
     written_state: HardState
     peers: dict[NodeId, str]
@@ -103,24 +103,25 @@ def open_log(
 
 
 def _create(files: FileSystem, member_dir: Path, owner: Owner, settings: StorageSettings) -> None:
-    place = Place(1, 0, 1, 0, 0)
-    segment, first_group, _ = plan_segment(member_dir / WAL, place, owner, settings)
+    position = Place(1, 0, 1, 0, 0)
+    segment, first_group, _ = plan_segment(member_dir / WAL, position, owner, settings)
     create_segment(files, segment, first_group).close()
 
 
 def _read_back(
     files: FileSystem, member_dir: Path, cluster: str, member: NodeId, break_rule: Rule | None
 ) -> Opened:
+    """Replays the log, repairs its tail and opens it; raises DamagedLog or ForeignLog."""
     reader = LogReader(files, member_dir, ignore_damage=break_rule == "ignoreDamage")
     check_owner(reader.segments[0].path, reader.owner, cluster, member)
-    found = read_snapshots(files, member_dir, cluster, break_rule)
-    snapshot = found[-1] if found else SnapshotMeta(configuration=reader.owner.bootstrap)
+    snapshots = read_snapshots(files, member_dir, cluster, break_rule)
+    snapshot = snapshots[-1] if snapshots else SnapshotMeta(configuration=reader.owner.bootstrap)
     replay = Replay()
-    behind_snapshot = 0
+    bytes_after_snapshot = 0
     for group in reader.groups():
         written = group.body.entries
         if written and written[-1].index > snapshot.index:
-            behind_snapshot += group.header.end - group.header.offset
+            bytes_after_snapshot += group.header.end - group.header.offset
         try:
             replay.take(group.body)
         except ValueError as error:
@@ -139,7 +140,7 @@ def _read_back(
         reader.segments,
         reader.place,
         files.open(last.path),
-        found,
+        snapshots,
         snapshot,
         entries or [],
         entries is not None,
@@ -147,16 +148,16 @@ def _read_back(
         replay.hard_state,
         replay.peers,
         truncated,
-        behind_snapshot,
+        bytes_after_snapshot,
     )
 
 
 def _make_good(files: FileSystem, reader: LogReader) -> int:
-    """Zeroes what is behind the log's end, and makes durable what was found; the bytes cut off.
+    """Zeroes everything after the log's end, syncs the recovered log, and returns the bytes cut off.
 
-    A process that died between a write and its sync leaves groups that only memory holds, and a sync that
-    failed may have marked their pages as clean. So the last group, the only one that this can have happened
-    to, is written again.
+    A process that died between a write and its sync leaves groups that exist only in the page cache, and a
+    failed sync may have marked their pages as clean. This can affect only the last group, so that group is
+    written again.
     """
     segment, tail, last = reader.segments[-1], reader.tail, reader.last
     assert last is not None, "a segment that was read has a first group"
@@ -176,7 +177,7 @@ def _make_good(files: FileSystem, reader: LogReader) -> int:
     for path in reader.dropped:
         files.remove(path)
     for folder in (segment.path.parent, segment.path.parent.parent / SNAPSHOTS):
-        files.sync_directory(folder)  # a process may have died between giving a name and making it durable
+        files.sync_directory(folder)  # A process may have died between a rename and its sync.
     truncated = tail.end - tail.offset
     if truncated:
         log.warning(

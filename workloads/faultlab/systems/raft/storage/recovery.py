@@ -37,11 +37,14 @@ class Segment(msgspec.Struct):
     path: Path
     size: int
     max_index: int = 0
-    """The highest entry ever written to it: once all up to that is in a snapshot, it may go."""
+    """The highest index ever written to the segment.
+
+    Once a snapshot covers it, the segment can be removed.
+    """
 
 
 class Group(msgspec.Struct, frozen=True):
-    """A whole group."""
+    """A complete group that was read from a segment."""
 
     segment: Segment
     header: GroupHeader
@@ -49,14 +52,15 @@ class Group(msgspec.Struct, frozen=True):
 
 
 class SegmentStart(msgspec.Struct, frozen=True):
-    """The first group of a segment: whose it is, and how the one before ended."""
+    """The first group of a segment, which names the log's owner and chains to the previous segment."""
 
     header: GroupHeader
     owner: Owner
 
 
 def read_start(files: FileSystem, path: Path, number: int) -> SegmentStart:
-    """The first group of a segment, synced before the file got its name; DamagedLog if it is bad."""
+    """Reads a segment's first group; raises DamagedLog if it is bad, since it was synced before
+    the rename."""
     file = files.open(path)
     try:
         data = file.read_at(0, SECTOR_BYTES)
@@ -77,18 +81,19 @@ def read_start(files: FileSystem, path: Path, number: int) -> SegmentStart:
 
 
 class LogReader:
-    """Goes through the groups of a log, once; afterwards `tail`, `place` and `segments` tell how it ended."""
+    """Reads the groups of a log once. Afterwards `tail`, `position` and `segments` describe its end."""
 
     def __init__(self, files: FileSystem, member_dir: Path, ignore_damage: bool = False) -> None:
-        """Raises DamagedLog for a segment that is missing or begins badly. There must be a segment.
+        """Reads the start of each segment, of which there must be at least one.
 
-        `ignore_damage`: takes all damage for a torn tail, and what comes behind it for nothing.
+        Raises DamagedLog if a segment is missing or its first group is bad. `ignore_damage` is a deliberate
+        bug: it treats any damage as a torn tail, and discards everything after it.
         """
         self._files = files
         self._ignore_damage = ignore_damage
-        found = segments_in(files, member_dir)
-        self._starts = {number: read_start(files, path, number) for number, path in found.items()}
-        self.segments = [Segment(number, path, 0) for number, path in found.items()]
+        paths = segments_in(files, member_dir)
+        self._starts = {number: read_start(files, path, number) for number, path in paths.items()}
+        self.segments = [Segment(number, path, 0) for number, path in paths.items()]
         for before, after in zip(self.segments, self.segments[1:], strict=False):
             if after.number != before.number + 1:
                 raise DamagedLog(after.path, 0, f"segment {before.number + 1}, the one before it, is gone")
@@ -101,16 +106,18 @@ class LogReader:
         self.last: Group | None = None
         self.tail = Tail("clean", 0, "", 0)
         self.dropped: list[Path] = []
-        """Segments behind the damage that is ignored."""
+        """The segments after the damage that `ignore_damage` discards."""
 
     @property
     def size_of_last(self) -> int:
-        """The size that the last segment was given."""
+        """The size with which the last segment was created."""
         return self._starts[self.segments[-1].number].owner.segment_bytes
 
     def groups(self) -> Iterator[Group]:
-        """Every complete group, in order. Raises DamagedLog for an incomplete group that was certainly
-        synced; `tail` describes the end of the last segment."""
+        """Yields every complete group in order, and then sets `tail` to describe the end of the last segment.
+
+        Raises DamagedLog for an incomplete group that was certainly synced.
+        """
         first = self._starts[self.segments[0].number].header
         self.place = Place(first.segment, 0, first.number, first.previous, 0)
         for segment, following in zip(self.segments, [*self.segments[1:], None], strict=True):
@@ -139,16 +146,20 @@ class LogReader:
             yield group
 
     def _is_whole(self, segment: Segment, data: bytes, following: GroupHeader) -> bool:
-        place = self.place
-        if (place.number, place.previous) == (following.number, following.previous):
+        """Returns whether the segment's groups chain to the next segment's first header, `following`.
+
+        If they do not, raises DamagedLog unless damage is ignored.
+        """
+        position = self.place
+        if (position.number, position.previous) == (following.number, following.previous):
             return True
         if self._ignore_damage:
             return False
-        what = judge_tail(data, place).what or f"group {place.number} is gone"
+        problem = judge_tail(data, position).what or f"group {position.number} is gone"
         raise DamagedLog(
             segment.path,
-            place.offset,
-            f"{what}; segment {following.segment}, begun only after all of this one had been synced, says"
+            position.offset,
+            f"{problem}; segment {following.segment}, begun only after all of this one had been synced, says"
             f" that groups up to {following.number - 1} were here",
         )
 
@@ -164,7 +175,7 @@ class Replay:
 
     def __init__(self) -> None:
         self.entries: list[Entry] = []
-        """Without a gap, from `base` on."""
+        """The log from index `base` on, without gaps."""
         self.base = 1
         self.hard_state = HardState()
         self.peers: dict[NodeId, str] = {}
@@ -184,10 +195,13 @@ class Replay:
             self.peers.update(body.peers)
 
     def entries_behind(self, snapshot: SnapshotMeta) -> list[Entry] | None:
-        """The entries that follow the snapshot. None where the log ends before it or contradicts it: a crash
-        came between an installed snapshot and the group that says so. ValueError for a gap."""
-        index, following = snapshot.index, self.base + len(self.entries)
-        if following <= index:
+        """Returns the entries after the snapshot; raises ValueError if there is a gap between them.
+
+        Returns None if the log ends before the snapshot or contradicts it. That happens after a crash between
+        installing a snapshot and writing the group that records it.
+        """
+        index, next_index = snapshot.index, self.base + len(self.entries)
+        if next_index <= index:
             return None
         if self.base > index + 1:
             raise ValueError(
@@ -198,10 +212,11 @@ class Replay:
         return self.entries[index + 1 - self.base :]
 
     def hard_state_with(self, snapshot: SnapshotMeta) -> HardState:
-        """The last one written, or what else there is implies.
+        """Returns the last hard state written, advanced to the term and index that the log and snapshot
+        imply.
 
-        An entry or a snapshot of a later term shows that the member was in that term; it cannot have sent a
-        vote in it, because votes are sent only after the sync.
+        An entry or a snapshot of a later term shows that the member was in that term. It cannot have sent a
+        vote in that term, because votes are sent only after the sync.
         """
         state = self.hard_state
         term = max(state.term, snapshot.term, self.entries[-1].term if self.entries else 0)
@@ -209,20 +224,21 @@ class Replay:
         return HardState(term, vote, max(state.commit, snapshot.index), state.promise_ns)
 
     def _take_entries(self, entries: list[Entry]) -> None:
-        first, following = entries[0].index, self.base + len(self.entries)
+        first, next_index = entries[0].index, self.base + len(self.entries)
         if not self._begun:
-            # What came before is in segments that are gone, and in a snapshot; `entries_behind` checks it.
-            self._begun, self.base, following = True, first, first
-        if first == following and list(map(_index, entries)) == list(range(first, first + len(entries))):
+            # Earlier entries were in removed segments, and are in a snapshot. `get_entries_after` checks
+            # that.
+            self._begun, self.base, next_index = True, first, first
+        if first == next_index and list(map(_index, entries)) == list(range(first, first + len(entries))):
             self.entries += entries
             return
         for entry in entries:
             self._take_entry(entry)
 
     def _take_entry(self, entry: Entry) -> None:
-        following = self.base + len(self.entries)
-        if not 1 <= entry.index <= following:
-            raise ValueError(f"entry {entry.index} where {following} or an earlier one may come")
+        next_index = self.base + len(self.entries)
+        if not 1 <= entry.index <= next_index:
+            raise ValueError(f"entry {entry.index} where {next_index} or an earlier one may come")
         if entry.index < self.base:
             self.base = entry.index
         del self.entries[entry.index - self.base :]
@@ -230,7 +246,7 @@ class Replay:
 
 
 def check_owner(path: Path, found: Owner, cluster: str, member: NodeId) -> None:
-    """Raises ForeignLog unless it is this member's log, in this format."""
+    """Raises ForeignLog unless `found` names this cluster, member and format."""
     if (found.format, found.cluster, found.member) != (FORMAT, cluster, member):
         raise ForeignLog(
             f"{path} is of member {found.member!r} of cluster {found.cluster!r} in format {found.format};"
@@ -242,20 +258,20 @@ def check_owner(path: Path, found: Owner, cluster: str, member: NodeId) -> None:
 def read_snapshots(
     files: FileSystem, member_dir: Path, cluster: str, break_rule: Rule | None = None
 ) -> list[SnapshotMeta]:
-    """The snapshots there are, the latest last; raises DamagedLog if that one is not what was written.
+    """Returns the metadata of all snapshots, latest last; raises DamagedLog if the latest is damaged.
 
-    An older one that is damaged is left out: nothing depends on it.
+    A damaged older snapshot is left out, because nothing depends on it.
     """
     paths = snapshots_in(files, member_dir)
-    metas = []
+    metas: list[SnapshotMeta] = []
     for position, path in paths.items():
-        latest = position == next(reversed(paths))
+        is_latest = position == next(reversed(paths))
         try:
             meta = read_meta(files, path, cluster)
-            if latest:
+            if is_latest:
                 verify(files, path, meta)
         except DamagedLog:
-            if latest and break_rule != "ignoreDamage":
+            if is_latest and break_rule != "ignoreDamage":
                 raise
         else:
             metas.append(meta)

@@ -1,14 +1,14 @@
-"""Snapshot files: written in slices, received in parts, read in parts, at most two kept.
+"""Writes, receives, verifies and reads snapshot files.
 
-A file is the state machine's bytes, then a footer that says what they are:
+A file contains the state machine's bytes, followed by a footer that describes them:
 
-    payload   as the state machine gives it; offsets in messages between members are offsets in it
+    payload   the state machine's bytes; offsets in messages between members refer to the payload
     footer    MessagePack, `Footer`
     end       uint32 length of the footer, uint32 CRC32C of the footer, 8 bytes b"FLSNAP01"
 
-The checksum in its `SnapshotMeta` is the CRC32C of the payload. A file gets its name only once all of it is
-synced, so one that has its name and does not match is damaged. Everything here does I/O at once: it belongs
-into jobs for the disk, but for opening, and for reading, which may be done anywhere.
+The checksum in `SnapshotMeta` is the CRC32C of the payload. A file gets its final name only once it is fully
+synced, so a file with that name and a wrong checksum is damaged. Everything here does blocking I/O. Writing
+must run in disk jobs; opening and reading may be done anywhere.
 """
 
 import errno
@@ -32,7 +32,7 @@ MAX_FOOTER_BYTES = 1024 * 1024
 _END = struct.Struct("<II8s")
 
 _SYNC_BYTES = 4 * 1024 * 1024
-"""Synced on the way, so that the last sync, for which the groups of the log wait, is a short one."""
+"""A snapshot is synced after this many bytes, so that its last sync does not delay the log for long."""
 
 _WRITING = f"writing{UNFINISHED_SUFFIX}"
 _INCOMING = f"incoming{UNFINISHED_SUFFIX}"
@@ -46,10 +46,10 @@ class Footer(msgspec.Struct, frozen=True, array_like=True):
 
 
 class SnapshotWriter:
-    """A snapshot on its way to the disk. Each call is a job; an OSError in one ends the member."""
+    """Writes one snapshot file. Run each call as a disk job; after an OSError the member must exit."""
 
     def __init__(self, files: FileSystem, member_dir: Path, cluster: str, name: str = _WRITING) -> None:
-        """Begins the file with the first write."""
+        """Does no I/O yet: the first write creates the file."""
         self._files = files
         self._folder = member_dir / SNAPSHOTS
         self._path = self._folder / name
@@ -61,7 +61,7 @@ class SnapshotWriter:
         self._checksum = 0
 
     def write(self, data: bytes) -> None:
-        """Adds to the payload."""
+        """Appends `data` to the payload."""
         file = self._opened()
         file.write_at(self.size, data)
         self.size += len(data)
@@ -71,15 +71,15 @@ class SnapshotWriter:
         self._checksum = extend_crc32c(self._checksum, data)
 
     def finish(self, meta: SnapshotMeta) -> SnapshotMeta:
-        """Makes it durable under its name; `size` and `checksum` of `meta` do not matter and are set."""
+        """Syncs and renames the file, and returns `meta` with the payload's actual size and checksum."""
         meta = msgspec.structs.replace(meta, size=self.size, checksum=self._checksum)
         self._complete(meta)
         return meta
 
     def finish_received(self, meta: SnapshotMeta) -> None:
-        """Finishes the file if it matches `meta`; otherwise raises OSError without renaming it.
+        """Finishes the file if it matches `meta`; otherwise removes it and raises OSError.
 
-        The core has compared what came with `meta`, so only this member's own writing can be wrong.
+        The core has verified the received bytes, so a mismatch means that this member wrote them wrongly.
         """
         if (self.size, self._checksum) != (meta.size, meta.checksum):
             self.discard()
@@ -92,7 +92,7 @@ class SnapshotWriter:
         self._complete(meta)
 
     def discard(self) -> None:
-        """Gives up: nothing of it stays, even if it was finished."""
+        """Removes the file, even if it was finished."""
         if self._file is not None:
             self._file.close()
             self._file = None
@@ -120,7 +120,7 @@ class SnapshotWriter:
 
 
 class IncomingSnapshot:
-    """The snapshot that a leader is sending, as far as it has come. Each call is a job."""
+    """Writes the snapshot that a leader is sending. Run each call as a disk job."""
 
     def __init__(self, files: FileSystem, member_dir: Path, cluster: str) -> None:
         self._files = files
@@ -130,7 +130,7 @@ class IncomingSnapshot:
         self._writer: SnapshotWriter | None = None
 
     def write(self, meta: SnapshotMeta, offset: int, data: bytes) -> None:
-        """Adds a part. Offset 0 begins a new file; any other must follow what is there already."""
+        """Appends a chunk. Offset 0 begins a new file; any other offset must continue the file."""
         if offset == 0 or self._writer is None or self._of != _identity(meta):
             self._begin(meta)
         assert self._writer is not None
@@ -139,7 +139,7 @@ class IncomingSnapshot:
         self._writer.write(data)
 
     def finish(self, meta: SnapshotMeta) -> None:
-        """Makes it durable under its name; OSError if it is not what `meta` says."""
+        """Syncs and renames the file; raises OSError if it does not match `meta`."""
         if self._writer is None or self._of != _identity(meta):
             self._begin(meta)
         assert self._writer is not None
@@ -154,7 +154,7 @@ class IncomingSnapshot:
 
 
 def _identity(meta: SnapshotMeta) -> tuple[int, int, int, int]:
-    """Leaders with the same of these have the same bytes."""
+    """Returns a key that is equal for snapshots with the same bytes, whichever leader sends them."""
     return (meta.index, meta.term, meta.size, meta.checksum)
 
 
@@ -168,30 +168,32 @@ def read_meta(files: FileSystem, path: Path, cluster: str | None = None) -> Snap
         if len(end) < _END.size:
             raise DamagedLog(path, 0, f"{size} bytes are not a snapshot")
         length, crc, magic = _END.unpack(end)
-        at = size - _END.size - length
-        if magic != MAGIC or length > MAX_FOOTER_BYTES or at < 0:
+        footer_offset = size - _END.size - length
+        if magic != MAGIC or length > MAX_FOOTER_BYTES or footer_offset < 0:
             raise DamagedLog(path, size - _END.size, "the end of the snapshot is not what was written")
-        data = file.read_at(at, length)
+        data = file.read_at(footer_offset, length)
     finally:
         file.close()
     if crc32c(data) != crc:
-        raise DamagedLog(path, at, "the footer of the snapshot is not what was written")
+        raise DamagedLog(path, footer_offset, "the footer of the snapshot is not what was written")
     footer = msgspec.msgpack.decode(data, type=Footer)
-    if footer.meta.size != at or path.name != snapshot_name(footer.meta.index, footer.meta.term):
-        raise DamagedLog(path, at, f"a footer of a snapshot of {footer.meta.size} bytes under another name")
+    if footer.meta.size != footer_offset or path.name != snapshot_name(footer.meta.index, footer.meta.term):
+        raise DamagedLog(
+            path, footer_offset, f"a footer of a snapshot of {footer.meta.size} bytes under another name"
+        )
     if cluster is not None and footer.cluster != cluster:
         raise ForeignLog(f"{path} is of cluster {footer.cluster!r}; this is {cluster!r}. Remove it")
     return footer.meta
 
 
 def verify(files: FileSystem, path: Path, meta: SnapshotMeta) -> None:
-    """Reads the payload; raises DamagedLog unless it has the checksum that `meta` says."""
+    """Reads the whole payload; raises DamagedLog unless its size and checksum match `meta`."""
     for _ in read_payload(files, path, meta):
         pass
 
 
 def read_payload(files: FileSystem, path: Path, meta: SnapshotMeta) -> Iterator[bytes]:
-    """The payload in blocks; raises DamagedLog behind the last one if it is not what was written."""
+    """Yields the payload in blocks; raises DamagedLog after the last block if it does not match `meta`."""
     file = files.open(path)
     try:
         checksum = offset = 0
@@ -209,7 +211,7 @@ def read_payload(files: FileSystem, path: Path, meta: SnapshotMeta) -> Iterator[
 
 
 def read_part(files: FileSystem, path: Path, meta: SnapshotMeta, offset: int, count: int) -> bytes | None:
-    """Part of a payload for a follower, at most `count` bytes; None if the file is gone."""
+    """Returns at most `count` bytes of the payload from `offset`; None if the file is gone."""
     try:
         file = files.open(path)
     except FileNotFoundError:

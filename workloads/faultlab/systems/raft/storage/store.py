@@ -1,8 +1,8 @@
-"""The storage of one member: its log and its snapshots, opened once, read back, then only added to.
+"""The storage of one member: its log and its snapshots, which are recovered once and then only appended to.
 
-The loop gathers (`add_entries`, `add_hard_state`, `add_peer`, `install`), and `start_sync` makes one group of
-it: one write and one sync for all. Everything that touches the disk after opening is a job for a `DiskQueue`.
-An OSError in a job means that the member ends: what the disk holds then is for the next start to find out.
+The event loop buffers records (`add_entries`, `add_hard_state`, `add_peer`, `install`), and `start_sync`
+writes them as one group, with one write and one sync. After opening, all disk access runs as jobs on a
+`DiskQueue`. After an OSError in a job the member exits, and the next start finds out what the disk contains.
 
 See groups.py for the format, tail.py for crash recovery, and docs/systems/raft-storage.md for both.
 """
@@ -28,7 +28,7 @@ from .log_writer import LogWriter, StorageSettings
 from .opening import open_log, take_directory
 
 KEPT_SNAPSHOTS = 2
-"""The latest, and the one before, which a follower may be receiving."""
+"""The latest snapshot is kept, and the previous one, which a follower may still be receiving."""
 
 
 class Recovered(msgspec.Struct, frozen=True):
@@ -36,9 +36,9 @@ class Recovered(msgspec.Struct, frozen=True):
 
     hard_state: HardState
     snapshot: SnapshotMeta
-    """The latest; of index 0, with the configuration that the member began with, before the first one."""
+    """The latest snapshot. Before the first one, it has index 0 and the member's initial configuration."""
     entries: list[Entry]
-    """The log behind the snapshot."""
+    """The entries after the snapshot."""
     truncated_bytes: int
     """The size of the torn write that recovery truncated."""
     uuid: str
@@ -48,7 +48,7 @@ class Recovered(msgspec.Struct, frozen=True):
 
 
 class Storage:
-    """An open log with its snapshots. All calls on the loop; jobs are what says so."""
+    """An open log with its snapshots. Call its methods on the event loop, unless they say otherwise."""
 
     def __init__(
         self,
@@ -61,24 +61,27 @@ class Storage:
         bytes_behind_snapshot: int,
         writer: Gathering,
     ) -> None:
-        """Use `open_storage`. `found`: the snapshots in `member_dir`, the latest last; `uuid` and
-        `bytes_behind_snapshot`: of the log that `writer` goes on with."""
+        """Use `open_storage` instead of calling this directly.
+
+        `existing_snapshots` are those in `member_dir`, latest last. `uuid` and `bytes_behind_snapshot`
+        describe the log that `writer` continues.
+        """
         self._files = files
         self._member_dir = member_dir
         self._cluster = cluster
         self._lock = lock
         self._writer = writer
         self._snapshots = found
-        """The latest last; without that of index 0, which has no file."""
+        """The snapshots on disk, latest last. The snapshot of index 0 has no file."""
         self.uuid = uuid
         self._covered_bytes = -bytes_behind_snapshot
         self._frozen_at_bytes = self._covered_bytes
         self.incoming = snapshots.IncomingSnapshot(files, member_dir, cluster)
-        """The snapshot that a leader is sending; its calls are jobs."""
+        """The snapshot that a leader is sending. Its methods must run as disk jobs."""
 
     @property
     def known_peers(self) -> dict[NodeId, str]:
-        """The uuids of others' data."""
+        """The uuid of each peer's data."""
         return self._writer.peers
 
     @property
@@ -88,7 +91,7 @@ class Storage:
 
     @property
     def bytes_behind_snapshot(self) -> int:
-        """How much has been written to the log since the latest snapshot was frozen."""
+        """The bytes written to the log since the state of the latest snapshot was frozen."""
         return self._writer.appended_bytes - self._covered_bytes
 
     @property
@@ -97,32 +100,38 @@ class Storage:
         return self._writer.pending_bytes
 
     def add_entries(self, entries: list[Entry]) -> None:
-        """Gathers entries; where the first one's index was written before, they replace all from it on."""
+        """Buffers entries. If the first one's index exists already, they replace the log from there on."""
         self._writer.add_entries(entries)
 
     def add_hard_state(self, state: HardState) -> None:
-        """Gathers a hard state that replaces the last one."""
+        """Buffers a hard state that replaces the previous one."""
         self._writer.add_hard_state(state)
 
     def add_peer(self, peer: NodeId, uuid: str) -> None:
-        """Gathers the uuid of a peer's data, the only one it may ever come with."""
+        """Buffers the uuid of a peer's data, which is the only uuid that this peer may ever present."""
         self._writer.add_peer(peer, uuid)
 
     def start_sync(self, disk: DiskQueue, done: Callable[[], None]) -> None:
-        """Makes durable what was gathered, behind all that was handed to `disk` before; then `done`."""
+        """Queues a disk job that writes and syncs the buffered records, and calls `done` after it."""
         disk.run(self._writer.take() or _nothing, done)
 
     def open_snapshot_writer(self) -> snapshots.SnapshotWriter:
-        """To write a snapshot of the state as it is now. One at a time; its calls are jobs: `write` for each
-        slice, then `finish`. Tell `compact` of it when that is done."""
+        """Returns a writer for a snapshot of the current state. Only one may be in use at a time.
+
+        Call its `write` for each slice and then its `finish`, all as disk jobs. Afterwards call `compact`.
+        """
         self._frozen_at_bytes = self._writer.appended_bytes
         return snapshots.SnapshotWriter(self._files, self._member_dir, self._cluster)
 
     def compact(
         self, meta: SnapshotMeta, keep_after_index: int, disk: DiskQueue, done: Callable[[], None]
     ) -> None:
-        """The snapshot `meta`, finished by its writer, is the latest now. Drops the segments that hold only
-        entries up to `keep_after_index`, which it must cover, and all snapshots but two."""
+        """Makes the finished snapshot `meta` the latest, frees the space that it makes unnecessary, and calls
+        `done`.
+
+        Removes all but two snapshots, and the segments that contain only entries up to `keep_after_index`.
+        Raises ValueError if the snapshot does not cover that index.
+        """
         if keep_after_index > meta.index:
             raise ValueError(f"entries up to {keep_after_index} are not all in a snapshot up to {meta.index}")
         self._covered_bytes = self._frozen_at_bytes
@@ -130,10 +139,11 @@ class Storage:
         self._writer.drop_until(keep_after_index, disk, done)
 
     def install(self, meta: SnapshotMeta, disk: DiskQueue, done: Callable[[], None]) -> None:
-        """Makes the incoming snapshot the latest, once all of it was handed to `incoming.write` by jobs; then
-        `done`. If it is not what `meta` says the job fails with OSError.
+        """Makes the incoming snapshot the latest, and then calls `done`.
 
-        The log continues after it, from the next group on: entries gathered before are forgotten.
+        The `incoming.write` jobs for all its chunks must be queued already. If the file does not match
+        `meta`, the job fails with OSError. The log restarts after the snapshot, and buffered entries are
+        dropped.
         """
         disk.run(partial(self.incoming.finish, meta), _nothing)
         self._writer.reset(Reset(meta.index, meta.term))
@@ -141,27 +151,32 @@ class Storage:
         disk.run(self._take_latest(meta), done)
 
     def read_snapshot(self, meta: SnapshotMeta) -> Iterator[bytes]:
-        """The bytes of a snapshot of index 1 or more, in blocks; raises DamagedLog if they are not what was
-        written."""
+        """Yields a snapshot's payload in blocks; raises DamagedLog if it is damaged.
+
+        Index 0 has no payload.
+        """
         return snapshots.read_payload(self._files, self._path_of(meta), meta)
 
     def read_snapshot_chunk(self, meta: SnapshotMeta, offset: int, count: int) -> bytes | None:
-        """At most `count` bytes of a snapshot, for a follower; None if it is gone. May be called in a job."""
+        """Returns at most `count` bytes of a snapshot; None if its file is gone.
+
+        May be called in a disk job.
+        """
         return snapshots.read_part(self._files, self._path_of(meta), meta, offset, count)
 
     def close(self) -> None:
-        """Writes what was gathered and gives the directory up. The disk queue must have ended."""
+        """Writes the buffered records and unlocks the directory. The disk queue must have stopped."""
         try:
             self._writer.close()
         finally:
             self._lock.release()
 
     def abandon(self) -> None:
-        """Gives the directory up as it is, for a disk that does not come to an end."""
+        """Unlocks the directory without writing anything, for when the disk hangs."""
         self._lock.release()
 
     def _take_latest(self, meta: SnapshotMeta) -> Callable[[], None]:
-        """The job that removes the snapshots that are one too many now."""
+        """Records `meta` as the latest snapshot, and returns the job that removes the surplus old ones."""
         kept = [*(other for other in self._snapshots if other.index != meta.index), meta]
         kept, dropped = kept[-KEPT_SNAPSHOTS:], kept[:-KEPT_SNAPSHOTS]
         self._snapshots = kept
@@ -176,7 +191,7 @@ class Storage:
 
 
 def random_uuid() -> str:
-    """Distinguishes one data directory from all others."""
+    """Returns a new uuid for a member's directory."""
     return uuid.uuid4().hex
 
 
@@ -190,11 +205,11 @@ def open_storage(
     settings: StorageSettings | None = None,
     make_uuid: Callable[[], str] = random_uuid,
 ) -> tuple[Storage, Recovered]:
-    """Takes the data directory, makes the id's own in it if it is new, and reads back what is there.
+    """Locks the data directory, creates the member's own directory if it is new, and recovers its state.
 
-    `bootstrap` is what a new directory begins with (None: with nobody, as a member that joins does); one that
-    is there knows its own. A torn tail is cut off and logged. Raises DirectoryInUse, DirectoryUnusable,
-    ForeignLog or DamagedLog; then no log was changed.
+    `bootstrap` is the initial configuration of a new directory; None means empty, for a member that joins. An
+    existing directory has its own. A torn tail is cut off and logged. Raises DirectoryInUse,
+    DirectoryUnusable, ForeignLog or DamagedLog, without changing any log.
     """
     settings = settings or StorageSettings()
     lock = take_directory(files, data_dir, member)
@@ -231,4 +246,4 @@ def open_storage(
 
 
 def _nothing() -> None:
-    """A job, or what follows one."""
+    """Serves as an empty disk job or callback."""

@@ -1,18 +1,19 @@
 """Classifies the end of a log by etcd's rule: a torn tail is truncated, a damaged one refused.
 
-A group is written only after the one before was synced. So, where a group is not as it was written:
+A group is written only after the previous one was synced. So an invalid group is classified like this:
 
-- Something of a later one is there: it had been synced. Damage.
-- It is the last, and short (the file ends in it), or sectors of it are zeros that were not written as zeros:
-  what a power cut leaves of a write that was not synced, which arrives sector by sector, in any order. Torn.
-- It is the last, and anything else is wrong with it: no power cut does that. Damage. So is anything else
-  than zeros where a group would begin, but for a few bits that flipped in a sector that was never written.
+- Damaged, if any piece of a later group exists, because the invalid group had then been synced.
+- Torn, if it is the last group, and the file ends within it or it has zero sectors that were not written as
+  zeros. That is what a power cut leaves of an unsynced write, whose sectors arrive in any order.
+- Damaged, if it is the last group and anything else is wrong with it, because no power cut does that. The
+  same goes for non-zero bytes where a group would begin, except for a few flipped bits in an unwritten
+  sector.
 
-Sectors are written whole or not at all, and an unwritten one holds zeros: a segment is zeros before it gets
-its name, and whatever a crash left behind the log's end is zeroed before the log continues.
+This assumes that a sector is written completely or not at all. An unwritten sector contains zeros: a segment
+starts as zeros, and whatever a crash left after the log's end is zeroed before the log continues.
 
-The undetectable case: a last group that was synced and that the disk zeroed in part, or whose file was cut,
-afterwards. It is taken for torn (docs/systems/raft-storage.md).
+One case is undetectable: the last group was synced, and afterwards the disk zeroed some of it or the file was
+cut. That is classified as torn (docs/systems/raft-storage.md).
 """
 
 from typing import Literal, TypeAlias
@@ -32,7 +33,7 @@ from .groups import (
 Verdict: TypeAlias = Literal["clean", "torn", "damaged"]
 
 MAX_STRAY_BYTES = 4
-"""A sector in which a group begins has more bytes than that which are not zero, even where bits flipped."""
+"""The first sector of a group has more non-zero bytes than this, even if some bits have flipped."""
 
 _ZEROS = bytes(1024 * 1024)
 
@@ -45,26 +46,27 @@ class Tail(msgspec.Struct, frozen=True):
     what: str
     """A readable explanation; empty if the tail is clean."""
     end: int
-    """Behind the last byte that is not zero; `offset` if all is zeros."""
+    """The offset after the last non-zero byte; `offset` if there are only zeros."""
 
 
 def group_at(data: bytes, place: Place) -> GroupHeader | None:
-    """The whole group that is at `place` and follows from the one before; None if none does."""
+    """Returns the header of the intact group at `position`, if it chains to the previous group; else None."""
     header = _header_at(data, place)
     return header if header is not None and body_is_whole(data, header) else None
 
 
 def judge_tail(data: bytes, place: Place) -> Tail:
-    """Classifies the rest of the last segment from `place`, where there is no complete group."""
+    """Classifies the rest of the last segment from `position`, where there is no complete group."""
     offset = place.offset
     end = _content_end(data, offset)
     if end == offset:
         return Tail("clean", offset, "", end)
-    verdict, what = _judge(data, place, end)
-    return Tail(verdict, offset, what, end)
+    verdict, explanation = _judge(data, place, end)
+    return Tail(verdict, offset, explanation, end)
 
 
 def _judge(data: bytes, place: Place, end: int) -> tuple[Verdict, str]:
+    """Returns the verdict on the invalid group at `position`, and an explanation. Only zeros follow `end`."""
     offset, number = place.offset, place.number
     proof = _proof_of_damage(data, place)
     if proof is not None:
@@ -90,6 +92,7 @@ def _judge(data: bytes, place: Place, end: int) -> tuple[Verdict, str]:
 
 
 def _header_at(data: bytes, place: Place) -> GroupHeader | None:
+    """Returns the header at `position` if it belongs there and chains to the previous group; else None."""
     header = read_header(data, place.offset, place.salt)
     if header is None or (header.segment, header.offset) != (place.segment, place.offset):
         return None
@@ -97,9 +100,9 @@ def _header_at(data: bytes, place: Place) -> GroupHeader | None:
 
 
 def _proof_of_damage(data: bytes, place: Place) -> str | None:
-    """Returns evidence from later headers that the group at `place` is damaged, or None.
+    """Returns evidence from later headers that the group at `position` is damaged, or None.
 
-    A header is enough: it lies in one sector, and was written after the sync of all groups before its own.
+    A header is enough: it lies in one sector, and was written after all earlier groups were synced.
     """
     number, at = place.number, place.offset
     while (at := data.find(MAGIC, at + 1)) >= 0:
@@ -116,7 +119,7 @@ def _proof_of_damage(data: bytes, place: Place) -> str | None:
 
 
 def _content_end(data: bytes, start: int) -> int:
-    """Behind the last byte from `start` on that is not zero; `start` if there is none."""
+    """Returns the offset after the last non-zero byte from `start` on; `start` if there is none."""
     end = len(data)
     while end > start:
         begin = max(start, end - len(_ZEROS))

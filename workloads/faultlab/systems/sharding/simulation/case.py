@@ -37,7 +37,7 @@ class ShardsCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
 
 
 def case_of(seed: int, rule: str | None = None) -> ShardsCase:
-    """The whole run of a seed."""
+    """Returns the case with the options and fault plan that a seed generates."""
     streams = Streams(seed)
     options = draw_options(streams.options)
     plan = draw_plan(streams.stream("plan"), options)
@@ -45,5 +45,5 @@ def case_of(seed: int, rule: str | None = None) -> ShardsCase:
 
 
 def run_seed(seed: int, rule: str | None = None) -> SimulationOutcome:
-    """Runs the seed."""
+    """Draws the seed's case and runs it, with `rule` switched off if one is given."""
     return case_of(seed, rule).run()

@@ -32,7 +32,7 @@ class ShardsFaults(Faults):
     _world: ShardsWorld
 
     def __init__(self, world: ShardsWorld, plan: Iterable[Action], keys: tuple[str, ...]) -> None:
-        """`keys`: those that clients use."""
+        """`keys` are the keys that clients use, at which shards may be split."""
         super().__init__(world, plan)
         self._keys = keys
         self._wiped: set[str] = set()
@@ -49,21 +49,22 @@ class ShardsFaults(Faults):
         return nothing
 
     def wipe(self, action: Action, name: str) -> Undo | None:
-        """A node loses its disk, provided that every group keeps a majority."""
-        world = self._world
-        if world.options.replicas < 3 or world.config.directory == (name,) or world.observer.map is None:
+        """Wipes a node's disk, provided that every group keeps a majority."""
+        sim = self._world
+        if sim.options.replicas < 3 or sim.config.directory == (name,) or sim.observer.map is None:
             return None
         for other in self._wiped - {name}:
-            process = world.machines[other].process
+            process = sim.machines[other].process
             if process is None or process.node.rejoin.waiting_for() is not None:
                 return None
         undo = self.stop(action, name, power=True)
         if undo is not None:
             self._wiped.add(name)
-            world.wipe(name)
+            sim.wipe(name)
         return undo
 
     def _order(self, how: Callable[[ShardMap], ShardMap], tries: int) -> Undo | None:
+        """Has the directory's leader apply `change_map` to the shard map, if there is a leader."""
         leader = self._world.leader()
         if leader is None or self.over:
             return None
@@ -82,7 +83,7 @@ class ShardsFaults(Faults):
             self._world.loop.after(_ORDER_REST_NS, self._order, how, tries - 1)
 
     def _wanted(self, action: Action, current: ShardMap) -> ShardMap:
-        """Resolves an action against this shard map; raises NotNow."""
+        """Returns the shard map after the operation that the action's seed picks; raises ChangeRefused."""
         rng, shards = Random(action.pick), sorted(current.shards)
         shard = rng.choice(shards)
         match action.detail:
@@ -99,13 +100,14 @@ class ShardsFaults(Faults):
         return changes.ordered(current, order)
 
     def _stepped(self, when: str, move: Move, node: str) -> None:
-        """A move has reached a step: faults that wait for it fire after the current event."""
+        """Schedules the armed faults that wait for this step of a move, to fire after the current event."""
         for action in list(self._armed.values()):
             if action.detail == when:
                 del self._armed[action.id]
                 self._world.loop.after(action.pick, self._strike, action, move, node)
 
     def _strike(self, action: Action, move: Move, node: str) -> None:
+        """Injects an armed fault, by default on the leader of the group that the action targets."""
         if self.over:
             return
         if action.kind == "cancelAt":
@@ -126,10 +128,10 @@ class ShardsFaults(Faults):
         self._world.loop.after(int(action.amount * MS), self._undo, action.id)
 
     def _come_late(self, move: Move) -> None:
-        """Delivers a move's first chunk late, as if from a former leader or a failed attempt."""
-        leader, part = self._world.leader_of(move.target_group), self._world.observer.parts.get(move.id)
-        if leader is not None and part is not None:
-            leader.enter(leader.node.ask, move.target_group, Kind.WRITE, part, _ignore_reply)
+        """Delivers a move's first batch again, as if from a former leader or a failed attempt."""
+        leader, batch = self._world.leader_of(move.target_group), self._world.observer.parts.get(move.id)
+        if leader is not None and batch is not None:
+            leader.enter(leader.node.ask, move.target_group, Kind.WRITE, batch, _ignore_reply)
 
     def _cut_off(self, _action: Action, name: str) -> Undo | None:
         network, others = self._world.network, [other for other in self._world.machines if other != name]
@@ -138,7 +140,7 @@ class ShardsFaults(Faults):
         return lambda: network.repair(grudge)
 
     def _slow_down(self, action: Action, name: str) -> Undo | None:
-        """Long enough for a new leader to be elected before the messages arrive."""
+        """Delays a node's messages for long enough that a new leader is elected before they arrive."""
         options = self._world.options
         slower = _SLOWEST * options.election_ms * MS / options.network.delay_ns
         return self.slow(msgspec.structs.replace(action, amount=slower), name)
@@ -155,7 +157,7 @@ class ShardsFaults(Faults):
 
 
 def _ignore_reply(_: Result) -> None:
-    """Discards the reply to a late chunk."""
+    """Discards the reply to a late batch."""
 
 
 _STRIKES: Mapping[str, Callable[[ShardsFaults, Action, str], Undo | None]] = {

@@ -1,5 +1,6 @@
 """The coverage marks of the sharding simulator: situations that a campaign must reach."""
 
+from itertools import product
 from types import MappingProxyType
 
 from .plan import ROLES, STEPS
@@ -8,8 +9,7 @@ MARKS = MappingProxyType(
     {
         **{
             f"{role} lost at {step}": f"The leader of the {role} crashed or was isolated around that step."
-            for step in STEPS
-            for role in ROLES
+            for step, role in product(STEPS, ROLES)
         },
         "shard moved": "A whole shard moved to other nodes.",
         "shard split": "A shard was split.",
@@ -33,4 +33,4 @@ MARKS = MappingProxyType(
         "failed sync ended a member": "EIO of a sync.",
     }
 )
-"""Each mark, and what it means."""
+"""The description of each mark, by name."""

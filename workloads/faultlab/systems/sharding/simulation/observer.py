@@ -1,11 +1,11 @@
-"""Checks each group's entries against the store's invariants as soon as any member applies them:
+"""Checks each group's entries against the store's invariants as soon as any member applies them.
 
-- one owner: no place is owned by two groups, whatever one replica or another knows of it;
-- replicas agree: all members of a group come to the same state by the same log;
-- durability: a node comes back with each group that it is a member of, and with its votes and entries.
+- one owner: no token is owned by two groups, whatever individual replicas know;
+- replicas agree: all members of a group reach the same state from the same log;
+- durability: a node restarts with every group that it is a member of, and with its votes and entries.
 
-A log decides an entry before anybody applies it, and a later step of a move is only sent once the one before
-was applied somewhere: so the first to apply counts, and no order is seen that was not there.
+An entry is committed before anybody applies it, and a move's next step is sent only after the previous one
+was applied somewhere. So looking at the first member to apply each entry yields the true order of events.
 """
 
 from collections.abc import Callable
@@ -28,15 +28,15 @@ from faultlab.systems.sharding.store.shard_store import CLOSED, ELSEWHERE, Shard
 from faultlab.systems.sharding.store.steps import FIRST_STEP, Step
 
 _STATE_STRIDE = 16
-"""Entries between two comparisons of the replicas' whole states; each step of a move has one."""
+"""The number of entries between comparisons of the replicas' states. Each step of a move is compared too."""
 _TERM_SHIFT = 32
-"""The position of the term in a part number; must match store/mover.py."""
+"""The position of the term in a batch number; must match store/mover.py."""
 _ENDINGS = {"move": "shard moved", "split": "shard split", "merge": "shards merged"}
 
 _decode = msgspec.msgpack.Decoder(list).decode
 
 OnStep = Callable[[str, Move, str], None]
-"""(`before close`, the move, the node that was first)."""
+"""Called with the step, such as `before close`, the move, and the first node to reach that step."""
 
 
 class Group:
@@ -46,10 +46,10 @@ class Group:
         self.safety = safety
         self.applied = 0
         self.written = 0
-        """The highest index of a step that any member has been given to write."""
+        """The highest index of a command that any member has been given to write."""
         self.owned: Intervals = NOTHING
         self.part = 0
-        """The number of the last part that it took in."""
+        """The number of the last batch of a move that the group accepted."""
         self.has_copies = False
 
 
@@ -62,10 +62,10 @@ class Observer:
         self._recorder = recorder
         self.groups: dict[GroupId, Group] = {}
         self.map: ShardMap | None = None
-        """The latest that the directory has decided."""
+        """The latest shard map that the directory has committed."""
         self.moves: dict[int, Move] = {}
         self.parts: dict[int, bytes] = {}
-        """The first part that was sent of each move."""
+        """The first batch that was sent for each move, by move id."""
         self.on_step: OnStep = lambda *_: None
         self._joined: dict[tuple[str, GroupId], None] = {}
         self._left: dict[tuple[str, GroupId], None] = {}
@@ -82,7 +82,7 @@ class Observer:
     # Callbacks for a node's log operations (watching.py).
 
     def back(self, node: str, groups: list[GroupId]) -> None:
-        """A node starts, with these groups."""
+        """Checks that a starting node has recovered every group that it was a member of."""
         for name, group in list(self._joined):
             if name == node and group not in groups:
                 self._report(
@@ -90,21 +90,21 @@ class Observer:
                 )
 
     def wiped(self, node: str) -> None:
-        """A node has lost its disk, and with it its votes and entries."""
+        """Forgets a node's memberships, because it has lost its disk with its votes and entries."""
         self._joined = {key: None for key in self._joined if key[0] != node}
         self._left = {key: None for key in self._left if key[0] != node}
         for group in self.groups.values():
             group.safety.left(node)
 
     def runs_as(self, node: str, group: GroupId, member_id: str, disk: str) -> None:
-        """A node runs its member of a group under this id."""
+        """Checks that a group's member id is only ever used with the same disk."""
         if self._disks.setdefault((group, member_id), disk) != disk:
             self._report(node, f"durability: {member_id} is back in group {group} with another disk")
         if member_id != node:
             self._marks.reach("node replaced")
 
     def founded(self, node: str, group: GroupId) -> None:
-        """A node becomes a member of a group."""
+        """Checks that a node does not rejoin a group that it has left, having forgotten its votes."""
         if (node, group) in self._left:
             self._report(
                 node, f"durability: {node} joins group {group} again, and has forgotten its votes there"
@@ -132,7 +132,7 @@ class Observer:
                 self._marks.reach("group's snapshot installed")
 
     def left(self, node: str, group: GroupId) -> None:
-        """A node gives up a group."""
+        """Records that a node has left a group, which is the last step of any move from that group."""
         self._left[(node, group)] = None
         self._joined.pop((node, group), None)
         self.group(group).safety.left(node)
@@ -143,12 +143,12 @@ class Observer:
                 self._step("after end", move, node)
 
     def written(self, node: str, group: GroupId, entries: list[Entry]) -> None:
-        """Entries go into a member's log; of those that are new steps it is the leader."""
-        seen = self.group(group)
+        """Reports the steps of moves that the leader, as the first member, is about to write to its log."""
+        observed = self.group(group)
         for entry in entries:
-            if entry.index <= seen.written or entry.kind != EntryKind.COMMAND or not entry.data:
+            if entry.index <= observed.written or entry.kind != EntryKind.COMMAND or not entry.data:
                 continue
-            seen.written = entry.index
+            observed.written = entry.index
             if group == DIRECTORY:
                 for move in self._flips(_decode(entry.data)[-1]):
                     self._step("before flip", move, node)
@@ -161,16 +161,16 @@ class Observer:
     # Callbacks for applied entries.
 
     def applied(self, node: str, group: GroupId, store: KeyValueStore, entry: Entry, result: Result) -> None:
-        """A member has applied an entry."""
-        seen = self.group(group)
+        """Checks an entry that a member has applied. The first member to apply it also advances the group."""
+        observed = self.group(group)
         is_step = group != DIRECTORY and _is_step(entry.data) and entry.kind == EntryKind.COMMAND
         if is_step or entry.index % _STATE_STRIDE == 0:
-            seen.safety.state(node, entry.index, store.fingerprint())
-        if entry.index <= seen.applied:
+            observed.safety.state(node, entry.index, store.fingerprint())
+        if entry.index <= observed.applied:
             return
-        seen.applied = entry.index
+        observed.applied = entry.index
         if isinstance(store, ShardStore):
-            if store.ownership.owned != seen.owned:
+            if store.ownership.owned != observed.owned:
                 self._owns(node, group, store.ownership.owned)
             if is_step:
                 self._stepped(node, group, _decode(entry.data), result)
@@ -180,15 +180,16 @@ class Observer:
             self._directed(node, store)
 
     def _owns(self, node: str, group: GroupId, owned: Intervals) -> None:
+        """Records the tokens that a group now owns, and checks that no other group owns any of them."""
         self.group(group).owned = owned
         self._recorder.note("told", node, text=f"group {group} owns {_short(owned)}")
-        for other, seen in self.groups.items():
-            if other != group and intersection(seen.owned, owned):
-                twice = _short(intersection(seen.owned, owned))
-                self._report(node, f"one owner: groups {other} and {group} both own {twice}")
+        for other, observed in self.groups.items():
+            if other != group and intersection(observed.owned, owned):
+                overlap = _short(intersection(observed.owned, owned))
+                self._report(node, f"one owner: groups {other} and {group} both own {overlap}")
 
     def _stepped(self, node: str, group: GroupId, args: list[Any], result: Result) -> None:
-        step, seen = Step(args[0]), self.group(group)
+        step, observed = Step(args[0]), self.group(group)
         self._recorder.note(
             "told", node, text=f"group {group}: {step.name.lower()} {args[1:3]} -> {result!r}"
         )
@@ -196,14 +197,15 @@ class Observer:
         if step is Step.REFUSE and move_state in (b"refused", b"took"):
             self._marks.reach("cancelled in time" if move_state == b"refused" else "cancelled too late")
         elif step is Step.TAKE and result == [b"taking", 0, None]:
-            seen.part, seen.has_copies = 0, False
+            observed.part, observed.has_copies = 0, False
         elif step is Step.CHUNK:
             self._marks.reach("part sent in chunks")
         elif step in (Step.COPY, Step.FINISH):
-            self._part(seen, args)
+            self._part(observed, args)
         self._of_move("after", args, node)
 
     def _part(self, seen: Group, args: list[Any]) -> None:
+        """Records the coverage marks of an applied COPY or FINISH step."""
         number = args[2]
         if number <= seen.part:
             self._marks.reach("late part refused")
@@ -217,25 +219,26 @@ class Observer:
             self._marks.reach("changes sent after the copies")
 
     def _served(self, data: bytes, result: Result) -> None:
-        """A client's write."""
+        """Records the coverage marks of a client's applied write."""
         if result == CLOSED:
             self._marks.reach("write waited for a move")
         elif isinstance(result, str) and result.startswith(ELSEWHERE):
             if result != f"{ELSEWHERE}0":
                 self._marks.reach("old route refused")
                 self._refused[data] = None
-        elif data in self._refused and len(_decode(data)) > 2:  # with a value, which nobody else writes
+        elif data in self._refused and len(_decode(data)) > 2:  # Its value makes the command unique.
             self._marks.reach("refused write done elsewhere")
 
     def _directed(self, node: str, store: KeyValueStore) -> None:
+        """Adopts the directory's shard map if it is new, and reports the moves that it completes."""
         encoded = store.value(MAP_KEY)
         if encoded is None or (self.map is not None and decode_map(encoded).version <= self.map.version):
             return
         flipped = self._flips(encoded)
         self.map = decode_map(encoded)
         self.moves |= {move.id: move for move in self.map.moves}
-        under_way = ", ".join(f"{move.kind} {move.id}" for move in self.map.moves) or "nothing"
-        self._recorder.note("told", node, text=f"map {self.map.version}: {under_way} under way")
+        in_progress = ", ".join(f"{move.kind} {move.id}" for move in self.map.moves) or "nothing"
+        self._recorder.note("told", node, text=f"map {self.map.version}: {in_progress} under way")
         for move in flipped:
             self._marks.reach(_ENDINGS[move.kind])
             self._step("after flip", move, node)
@@ -245,8 +248,8 @@ class Observer:
         if self.map is None or not isinstance(encoded, bytes):
             return []
         new = decode_map(encoded)
-        left = {move.id for move in new.moves}
-        return [move for move in self.map.moves if move.id not in left and _is_done(new, move)]
+        remaining = {move.id for move in new.moves}
+        return [move for move in self.map.moves if move.id not in remaining and _is_done(new, move)]
 
     def _of_move(self, when: str, args: list[Any], node: str) -> None:
         move = None if args[0] == Step.FOUND else self.moves.get(args[1])
@@ -257,10 +260,11 @@ class Observer:
         self.on_step(when, move, node)
 
     def _in_group(self, number: GroupId) -> Report:
-        return lambda member, what: self._report(member, f"{what} (group {number})")
+        return lambda member, message: self._report(member, f"{message} (group {number})")
 
 
 def _is_done(new: ShardMap, move: Move) -> bool:
+    """Returns whether the new map shows that the move succeeded, as opposed to being cancelled."""
     if move.kind == "merge":
         return move.source not in new.shards
     target = new.shards.get(move.target)
@@ -268,17 +272,17 @@ def _is_done(new: ShardMap, move: Move) -> bool:
 
 
 def _is_step(data: bytes) -> bool:
-    """Whether a command is one of store/steps.py: its op follows the one-byte array header."""
+    """Returns whether a command is a step from store/steps.py. Its op follows the one-byte array header."""
     return len(data) > 1 and data[0] < 0xA0 and FIRST_STEP <= data[1] < 128
 
 
 def _short(intervals: Intervals) -> str:
-    shown = ", ".join(
+    text = ", ".join(
         f"{_name(start)} to {'the end' if end is None else _name(end)}" for start, end in intervals[:4]
     )
-    return (shown or "nothing") + (f" and {len(intervals) - 4} pieces more" if len(intervals) > 4 else "")
+    return (text or "nothing") + (f" and {len(intervals) - 4} pieces more" if len(intervals) > 4 else "")
 
 
 def _name(place: bytes) -> str:
-    """A key as it is, or a slot's number."""
+    """Formats a token as a key if it is alphanumeric, and otherwise as a slot number."""
     return place.decode() if place.isalnum() else str(int.from_bytes(place))

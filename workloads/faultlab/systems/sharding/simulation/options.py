@@ -1,4 +1,4 @@
-"""How one run is set up, all of it drawn from the seed: the store, its sizes, its network, its clients."""
+"""The options of one run, all drawn from its seed: the store, its sizes, its network and its clients."""
 
 from random import Random
 
@@ -22,7 +22,7 @@ _FAULTS = {
     "eio": 0.3,
     "fsync": 0.3,
 }
-"""The mean number in a run of middling intensity."""
+"""The mean number of faults of each kind in a run of medium intensity."""
 
 
 class Options(msgspec.Struct, frozen=True, kw_only=True):
@@ -45,7 +45,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     chunk_bytes: int = 512
     copy_bytes_per_s: float = 100_000
     part_keys: int = 2
-    """The number of keys sent to another group in one part."""
+    """The number of keys that a move sends to another group in one batch."""
     few_changes: int = 1
     move_chunk_bytes: int = 512 * 1024
     wipes: float = 0
@@ -54,24 +54,24 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     disk_ns: int = 300_000
     clients: ClientOptions = ClientOptions()
     chaos_ns: int = 8_000 * MS
-    """How long faults are started, and moves ordered."""
+    """The length of the phase in which faults and moves start."""
     recovery_ns: int = 30_000 * MS
-    """How long after that until all has come to an end."""
+    """How long the store may take to settle after the faults."""
     orders: float = 5
     """The expected number of moves, splits, merges and cancellations."""
     aimed: float = 4
     """The expected number of faults timed at a step of a move."""
     faults: dict[str, float] = {}
-    """The expected number of each kind per run."""
+    """The expected number of faults of each kind per run."""
 
     @property
     def names(self) -> tuple[str, ...]:
-        """All nodes."""
+        """The names of all nodes."""
         return tuple(f"n{number}" for number in range(1, self.nodes + 1))
 
 
 def draw_options(rng: Random) -> Options:
-    """The options of a seed, from its stream `options`."""
+    """Draws a run's options from the seed's random stream `options`."""
     nodes = rng.choice((3, 3, 4, 4, 5))
     heartbeat_ms = rng.choice((40, 60, 100))
     intensity = rng.choice((0.0, 0.5, 1.0, 1.5))

@@ -1,6 +1,6 @@
-"""Generates the plan of faults and shard operations for one run.
+"""Draws the plan of faults and shard operations for one run.
 
-Faults and orders to move come at random times; other faults wait for a certain step of a move.
+Shard operations and ordinary faults start at random times. Targeted faults wait for a certain step of a move.
 """
 
 from random import Random
@@ -24,23 +24,23 @@ ORDERS = ("move", "move", "split", "split", "merge", "merge", "cancel")
 
 
 def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
-    """The plan of a seed, from its stream `plan`, in the order of time."""
-    drafts = [
-        _fault(rng, kind, options) for kind, mean in options.faults.items() for _ in _so_many(rng, mean)
-    ]
+    """Draws a run's actions from the seed's random stream `plan`, and returns them in order of time."""
+    drafts: list[Action] = []
+    for kind, mean in options.faults.items():
+        drafts += [_fault(rng, kind, options) for _ in _so_many(rng, mean)]
     drafts += [_order(rng, options) for _ in _so_many(rng, options.orders)]
     drafts += [_aimed(rng, options) for _ in _so_many(rng, options.aimed)]
     drafts += [_fault(rng, "wipe", options) for _ in _so_many(rng, options.wipes)]
     drafts.sort(key=lambda action: action.at_ns)
-    return tuple(msgspec.structs.replace(action, id=place) for place, action in enumerate(drafts))
+    return tuple(msgspec.structs.replace(action, id=position) for position, action in enumerate(drafts))
 
 
 def _so_many(rng: Random, mean: float) -> range:
-    """Poisson's: so many where `mean` are expected."""
-    count, left = 0, rng.expovariate(1)
-    while left < mean:
+    """Returns a range whose length is drawn from a Poisson distribution with this mean."""
+    count, elapsed = 0, rng.expovariate(1)
+    while elapsed < mean:
         count += 1
-        left += rng.expovariate(1)
+        elapsed += rng.expovariate(1)
     return range(count)
 
 
@@ -70,7 +70,7 @@ def _fault(rng: Random, kind: str, options: Options) -> Action:
 
 
 def _order(rng: Random, options: Options) -> Action:
-    """`pick` is the seed of what exactly: it depends on the map of that moment."""
+    """Draws a shard operation. `pick` seeds the choice of shards, which depends on the map at that time."""
     return Action(
         id=0,
         at_ns=int(options.chaos_ns * rng.uniform(0.05, 0.8)),
@@ -81,8 +81,8 @@ def _order(rng: Random, options: Options) -> Action:
 
 
 def _aimed(rng: Random, options: Options) -> Action:
-    """Waits for its step as long as the chaos lasts; `amount`: how many milliseconds the fault lasts then."""
-    # A group ends long after its move: few of those who wait for that live to see it.
+    """Draws a fault that waits for a step of a move, and then lasts for `amount` milliseconds."""
+    # "end" gets extra weight, because a group ends long after its move, and few runs get that far.
     step, kind = rng.choice((*STEPS, "end", "end")), rng.choices(list(AIMED), list(AIMED.values()))[0]
     return Action(
         id=0,
@@ -97,5 +97,5 @@ def _aimed(rng: Random, options: Options) -> Action:
 
 
 def _spell_ns(rng: Random, options: Options) -> int:
-    """Around the election timeout, or so long that a node misses whole moves."""
+    """Returns a duration of about an election timeout, or one so long that a node misses whole moves."""
     return int(options.election_ms * MS * rng.choice((0.2, 1, 4, 15)) * rng.uniform(0.7, 1.4))

@@ -1,10 +1,11 @@
-"""One seed, one run: chaos while places move, then calm, in which everything must come to an end.
+"""Runs one seed: faults while shards move, and then a recovery phase in which all moves must finish.
 
-Then each place has one owner, the one that the map names; every node knows that map and has its groups and no
-other; and clients read every key once more, which shows what was lost or done twice.
+Afterwards each token must have one owner, the one that the map names. Every node must know that map, and run
+exactly the groups that it assigns. Finally clients read every key, which exposes lost or duplicated writes.
 """
 
 from collections.abc import Sequence
+from itertools import product
 from typing import Any
 
 from faultlab.history.events import EventType
@@ -37,9 +38,9 @@ class StoreClientPool(ClientPool):
         if not self.unread:
             return super().next_request(client)
         key = next(iter(self.unread))
-        self.unread[key] = self.unread.pop(key)  # the next one is another's
-        name, more = _FAMILIES[key[0]]
-        return Request(name, (key.encode(), *more), "get", key)
+        self.unread[key] = self.unread.pop(key)  # Rotate, so that the next client reads another key.
+        name, extra_args = _FAMILIES[key[0]]
+        return Request(name, (key.encode(), *extra_args), "get", key)
 
     def record(
         self, process: int, kind: EventType, request: Request, value: Any, error: str | None = None
@@ -59,7 +60,7 @@ class StoreClientPool(ClientPool):
 def simulate(
     seed: int, options: Options, plan: Sequence[Action], rule: str | None = None, trace: Trace | None = None
 ) -> SimulationOutcome:
-    """Runs one seed; `rule` is switched off in all nodes, `trace` is called with every event."""
+    """Runs one seed. `rule` is switched off in all nodes, and `trace` is called with every event."""
     with collect_garbage_afterwards():
         return _run(seed, options, plan, rule, trace)
 
@@ -68,39 +69,43 @@ def _run(
     seed: int, options: Options, plan: Sequence[Action], rule: str | None, trace: Trace | None
 ) -> SimulationOutcome:
     streams = Streams(seed)
-    world = ShardsWorld(streams, options, rule, trace)
-    keys = tuple(f"{family}{number}" for family in _FAMILIES for number in range(options.clients.keys))
+    sim = ShardsWorld(streams, options, rule, trace)
+    key_numbers = range(options.clients.keys)
+    keys = tuple(f"{prefix}{number}" for prefix, number in product(_FAMILIES, key_numbers))
     pool = StoreClientPool(
-        world.loop,
+        sim.loop,
         streams.clients,
         options.clients,
         options.network.delay_ns,
         options.chaos_ns,
         lambda: options.names,
-        world.submit,
-        world.recorder,
-        world,
+        sim.submit,
+        sim.recorder,
+        sim,
     )
     pool.unread = {}
-    faults = ShardsFaults(world, plan, keys)
+    faults = ShardsFaults(sim, plan, keys)
 
     def start() -> None:
         for name in options.names:
-            world.start(name)
-        world.loop.after(2 * options.election_ms * MS, pool.start)
+            sim.start(name)
+        sim.loop.after(2 * options.election_ms * MS, pool.start)
 
     return run_phases(
-        world,
+        sim,
         start=start,
         chaos_ns=options.chaos_ns,
-        after_chaos=(lambda: _calm(world, faults, pool, keys), lambda: check_linearizability(world, pool)),
-        violation=lambda: world.violation,
+        after_chaos=(lambda: _calm(sim, faults, pool, keys), lambda: check_linearizability(sim, pool)),
+        violation=lambda: sim.violation,
         operations=lambda: pool.operations,
     )
 
 
 def _calm(world: ShardsWorld, faults: ShardsFaults, pool: StoreClientPool, keys: Sequence[str]) -> None:
-    """Everything is well again."""
+    """Heals all faults, waits for the store to settle, and has clients read every key.
+
+    Reports a liveness violation if that takes longer than `recovery_ns`.
+    """
     faults.end_all()
     world.network.heal()
     for name, machine in world.machines.items():
@@ -110,18 +115,18 @@ def _calm(world: ShardsWorld, faults: ShardsFaults, pool: StoreClientPool, keys:
     world.recorder.note("phase", text="recovery")
     pool.hurry(pool.left)
     end_ns = world.loop.now + world.options.recovery_ns
-    missing: str | None = ""
-    while missing is not None and world.loop.now < end_ns and world.violation is None:
+    unfinished: str | None = ""
+    while unfinished is not None and world.loop.now < end_ns and world.violation is None:
         world.loop.run(world.loop.now + _POLL_NS)
-        missing = unsettled(world)
+        unfinished = unsettled(world)
     pool.unread = dict.fromkeys(keys)
     pool.hurry(len(keys))
-    while missing is None and pool.unread and world.loop.now < end_ns and world.violation is None:
+    while unfinished is None and pool.unread and world.loop.now < end_ns and world.violation is None:
         world.loop.run(world.loop.now + _POLL_NS)
-    if world.violation is None and (missing is not None or pool.unread):
-        missing = missing or f"no client could read {', '.join(pool.unread)}"
+    if world.violation is None and (unfinished is not None or pool.unread):
+        unfinished = unfinished or f"no client could read {', '.join(pool.unread)}"
         world.violated(
-            "", f"liveness: {world.options.recovery_ns / 1e9:.0f} s after the last fault {missing}"
+            "", f"liveness: {world.options.recovery_ns / 1e9:.0f} s after the last fault {unfinished}"
         )
 
 
@@ -131,20 +136,20 @@ def unsettled(world: ShardsWorld) -> str | None:
     if current is None:
         return "there is no map"
     if current.moves:
-        under_way = ", ".join(f"{move.kind} {move.id}" for move in current.moves)
-        return f"the map has {under_way} under way"
+        in_progress = ", ".join(f"{move.kind} {move.id}" for move in current.moves)
+        return f"the map has {in_progress} under way"
     for process in world.processes():
         name, node = process.machine.name, process.node
         if node.maps.version != current.version:
             return f"{name} has version {node.maps.version} of the map, and there is {current.version}"
         if (waiting := node.rejoin.waiting_for()) is not None:
             return f"{name} is not ready: {waiting}"
-        wanted = {*current.groups_of(name), *([DIRECTORY] if name in world.config.directory else [])}
-        if wanted != {*node.groups}:
-            return f"{name} has the groups {sorted(node.groups)}, and should have {sorted(wanted)}"
-    for shard, where in current.shards.items():
-        if world.observer.group(where.group).owned != current.places_of(shard):
-            return f"group {where.group} does not own what the map gives shard {shard}"
-        if world.leader_of(where.group) is None:
-            return f"group {where.group} has no leader"
+        expected = {*current.groups_of(name), *([DIRECTORY] if name in world.config.directory else [])}
+        if expected != {*node.groups}:
+            return f"{name} has the groups {sorted(node.groups)}, and should have {sorted(expected)}"
+    for shard, placement in current.shards.items():
+        if world.observer.group(placement.group).owned != current.places_of(shard):
+            return f"group {placement.group} does not own what the map gives shard {shard}"
+        if world.leader_of(placement.group) is None:
+            return f"group {placement.group} has no leader"
     return None

@@ -1,4 +1,4 @@
-"""Windows in a node: on what it has durable of each group, and on each entry that a member applies."""
+"""Instruments a node, so that the observer sees each group's durable state and each applied entry."""
 
 from collections.abc import Callable
 from functools import partial
@@ -23,7 +23,7 @@ from .observer import Observer
 
 
 class SimNode(ShardNode):
-    """The node, whose groups are watched."""
+    """A `ShardNode` whose groups report to the observer."""
 
     def __init__(
         self,
@@ -45,7 +45,7 @@ class SimNode(ShardNode):
 
 
 class WatchedStore:
-    """A member's state machine, as its host has it applied."""
+    """Wraps a member's state machine, and reports each applied entry to the observer."""
 
     def __init__(self, store: KeyValueStore, node: str, group: GroupId, observer: Observer) -> None:
         self._store, self._node, self._group, self._observer = store, node, group, observer
@@ -61,7 +61,7 @@ class WatchedStore:
 
 
 class WatchedLog:
-    """A node's log."""
+    """Wraps a node's shared log, and reports the creation, opening and end of groups to the observer."""
 
     def __init__(self, log: SharedLog, node: str, observer: Observer) -> None:
         self._log, self._node, self._observer = log, node, observer

@@ -37,7 +37,7 @@ def frame_in_words(event: TraceEvent) -> str:
 
 
 def is_routine(event: TraceEvent) -> bool:
-    """Whether a frame holds nothing but heartbeats, answers to them, or the version of a map."""
+    """Returns whether a frame contains only heartbeats, their responses, or the version of a map."""
     channel = int(event.text or 0)
     if channel == GROUPS_CHANNEL:
         return all(isinstance(message, (Heartbeat, HeartbeatResponse)) for _, message in _messages(event))
@@ -45,8 +45,9 @@ def is_routine(event: TraceEvent) -> bool:
 
 
 def _messages(event: TraceEvent) -> Iterator[tuple[GroupId, Message]]:
-    for part in read_parts(event.data):
-        group, data = part
+    """Yields (group, message) for each valid Raft message in a frame."""
+    for section in read_parts(event.data):
+        group, data = section
         if group == ADDRESSED:
             group, _, _, data = read_addressed(data)
         try:

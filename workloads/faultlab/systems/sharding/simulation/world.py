@@ -1,4 +1,4 @@
-"""A store in shards in virtual time: `ShardNode` as a process has it, on simulated machines."""
+"""A sharded store in virtual time: the real `ShardNode` on simulated machines."""
 
 from pathlib import Path
 from typing import Any, cast
@@ -32,11 +32,11 @@ from .watching import SimNode, TraceEmitter, WatchedLog
 CLUSTER = "simulated"
 DATA_DIR = Path("/data")
 _REST_NS = 100 * MS
-"""Before a node that ended by itself is started again."""
+"""The delay before a node that exited by itself is restarted."""
 
 
 class ShardsWorld(World[ShardNode]):
-    """One store."""
+    """A simulated sharded store: its machines, network and invariant checks."""
 
     def __init__(self, streams: Streams, options: Options, rule: str | None, trace: Trace | None) -> None:
         super().__init__(
@@ -90,7 +90,7 @@ class ShardsWorld(World[ShardNode]):
                 settings,
                 lambda: disks.disk_uuid(directory, f"{rng.getrandbits(128):032x}"),
             )
-            under = NodeHost(
+            host = NodeHost(
                 cast("SharedLog", WatchedLog(log, name, self.observer)),
                 process,
                 machine.clock,
@@ -109,7 +109,7 @@ class ShardsWorld(World[ShardNode]):
             )
             process.uuid, process.known, process.watch = log.uuid, dict(log.known_peers), emitter
             process.node = SimNode(
-                self.config, name, under, emitter, lambda error: self.broke(process, error), self.observer
+                self.config, name, host, emitter, lambda error: self.broke(process, error), self.observer
             )
         except (OSError, StorageError) as error:
             process.ended = True
@@ -126,7 +126,7 @@ class ShardsWorld(World[ShardNode]):
         return True
 
     def submit(self, name: str, kind: Kind, command: bytes, slot: Slot) -> bool:
-        """A client's prepared command reaches a machine; False if nobody listens there."""
+        """Delivers a client's prepared command to a machine; returns False if it has no process."""
         process = self.machines[name].process
         if process is None:
             return False
@@ -138,7 +138,7 @@ class ShardsWorld(World[ShardNode]):
         return self.leader_of(DIRECTORY)
 
     def leader_of(self, group: GroupId) -> Process[ShardNode] | None:
-        """The process that leads the latest term of a group, of those that think that they lead."""
+        """Returns the process with the highest term among those that believe they lead the group, or None."""
         leaders = [
             (member.node.core.term, process)
             for process in self.processes()
@@ -160,7 +160,7 @@ class ShardsWorld(World[ShardNode]):
         return disks.is_replacement(changed.uuid)
 
     def wipe(self, name: str) -> None:
-        """The stopped node has an empty disk, and a peer has refused it once."""
+        """Empties a stopped node's disk, and begins its replacement as if a peer had refused it once."""
         machine = self.machines[name]
         machine.files.wipe()
         machine.repair()

@@ -1,8 +1,8 @@
-"""The shared form of sets, hashes and sorted sets: unique members, each with a value.
+"""The common representation of sets, hashes and sorted sets: unique members, each with a value.
 
-A collection is changed in place unless a frozen copy of the store shares it, as a list is (lists.py). Its
-members come in the order in which they were first added, which the log decided, so it is the same everywhere;
-so is `ranked`, which depends on nothing but the members.
+Like a list (lists.py), a collection is changed in place unless a frozen copy of the store shares it. Its
+members are in insertion order, which the log determines, so the order is the same on every replica. The same
+is true of `ranked`, which depends only on the contents.
 """
 
 import zlib
@@ -25,7 +25,7 @@ Item: TypeAlias = bytes | float | None
 
 
 class Collection(msgspec.Struct):
-    """The value of one key; never empty while the key is there."""
+    """A set, hash or sorted set. It is never empty while its key exists."""
 
     kind: Kind
     items: dict[bytes, Item]
@@ -36,24 +36,24 @@ class Collection(msgspec.Struct):
 
     @property
     def ranked(self) -> list[tuple[float, bytes]]:
-        """Returns the members ordered by score, or by hash if they have none. Cached on first use."""
+        """The (rank, member) pairs in order. The rank is the score, or else the member's hash. Cached."""
         if self._ranked is None:
-            self._ranked = sorted(self._rank(member, item) for member, item in self.items.items())
+            self._ranked = sorted(self._rank(member, payload) for member, payload in self.items.items())
         return self._ranked
 
     def put(self, member: bytes, item: Item) -> bool:
-        """Adds or replaces; whether the member is new."""
-        new = member not in self.items
-        if not new:
-            before = self.items[member]
-            if before == item:
+        """Adds a member or replaces its payload; returns whether the member is new."""
+        is_new = member not in self.items
+        if not is_new:
+            old_item = self.items[member]
+            if old_item == item:
                 return False
-            self._forget(member, before)
+            self._forget(member, old_item)
         self.items[member] = item
         self.size += size_of_item(member, item)
         if self._ranked is not None:
             insort(self._ranked, self._rank(member, item))
-        return new
+        return is_new
 
     def remove(self, member: bytes) -> bool:
         """Removes a member; returns whether it existed."""
@@ -67,6 +67,7 @@ class Collection(msgspec.Struct):
         return Collection(self.kind, self.items.copy(), self.size, generation)
 
     def _forget(self, member: bytes, item: Item) -> None:
+        """Removes a member from `size` and from the cached ranking."""
         self.size -= size_of_item(member, item)
         if self._ranked is not None:
             del self._ranked[bisect_left(self._ranked, self._rank(member, item))]
@@ -81,6 +82,8 @@ def size_of_item(member: bytes, item: Item) -> int:
 
 
 def fits_kind(kind: object, items: dict[Any, Any]) -> TypeGuard[Kind]:
-    """Whether a collection of that kind may hold these."""
-    wanted = {"set": type(None), "hash": bytes, "zset": float}.get(kind if isinstance(kind, str) else "")
-    return wanted is not None and all(type(k) is bytes and type(v) is wanted for k, v in items.items())
+    """Returns whether `kind` is a kind of collection, and all `items` have the types that it requires."""
+    item_type = {"set": type(None), "hash": bytes, "zset": float}.get(kind if isinstance(kind, str) else "")
+    if item_type is None:
+        return False
+    return all(type(member) is bytes and type(payload) is item_type for member, payload in items.items())

@@ -1,5 +1,4 @@
-"""Sets, hashes and sorted sets, as in Redis: the part of their commands that redis-benchmark and small
-programs use."""
+"""Sets, hashes and sorted sets: the subset of Redis' commands that redis-benchmark and small programs use."""
 
 import re
 from collections.abc import Callable, Iterator
@@ -79,7 +78,10 @@ def _prepare(op: Op, kind: int, args: list[bytes]) -> Prepared:
 
 def _prepare_sadd(args: list[bytes]) -> Prepared:
     _, key, *members = args
-    return _prepare_put(key, _SET, [part for member in members for part in (member, None)])
+    pairs: list[Item] = []
+    for member in members:
+        pairs += (member, None)
+    return _prepare_put(key, _SET, pairs)
 
 
 def _prepare_hset(args: list[bytes]) -> Prepared:
@@ -87,7 +89,7 @@ def _prepare_hset(args: list[bytes]) -> Prepared:
 
 
 def _is_score(text: bytes) -> bool:
-    """Checks a score. Like Redis, rejects numbers that overflow to infinity or underflow to zero."""
+    """Returns whether `text` is a valid score. Like Redis, rejects numbers that overflow or underflow."""
     if not _SCORE.fullmatch(text):
         return False
     digits = text.lower().partition(b"e")[0]
@@ -112,7 +114,7 @@ def _prepare_zadd(args: list[bytes]) -> Prepared:
 def _prepare_put(key: bytes, kind: int, pairs: list[Any]) -> Prepared:
     if len(key) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
-    if any(isinstance(part, bytes) and len(part) > MAX_VALUE_BYTES for part in pairs):
+    if any(isinstance(element, bytes) and len(element) > MAX_VALUE_BYTES for element in pairs):
         return VALUE_TOO_LONG
     return encode((int(Op.PUT_MEMBERS), key, kind, *pairs))
 
@@ -149,13 +151,14 @@ def _find(data: Keyspace, key: bytes, kind: int) -> Collection | str | None:
 
 
 def _own(data: Keyspace, value: Collection) -> Collection:
+    """Returns the collection, or a copy of it if a frozen store shares it."""
     return value if value.generation == data.generation else value.copy(data.generation)
 
 
 def _put_members(data: Keyspace, args: list[Any]) -> Result:
     """Adds or replaces members; returns the number added."""
-    _, key, kind, *parts = args
-    pairs = list(zip(parts[::2], parts[1::2], strict=True))
+    _, key, kind, *flat_pairs = args
+    pairs = list(zip(flat_pairs[::2], flat_pairs[1::2], strict=True))
     value = _find(data, key, kind)
     if isinstance(value, str):
         return value
@@ -164,9 +167,9 @@ def _put_members(data: Keyspace, args: list[Any]) -> Result:
     if value.size + sum(size_of_item(*pair) for pair in pairs) > MAX_COLLECTION_BYTES:
         return TOO_LARGE
     value = _own(data, value)
-    new = sum([value.put(member, item) for member, item in pairs])
+    added = sum([value.put(member, payload) for member, payload in pairs])
     data[key] = value
-    return new
+    return added
 
 
 def _remove_members(data: Keyspace, args: list[Any]) -> Result:
@@ -183,28 +186,28 @@ def _remove_members(data: Keyspace, args: list[Any]) -> Result:
 
 def _pop_members(data: Keyspace, args: list[Any]) -> Result:
     """Pops members. Random choices derive from log time and contents, so all replicas agree."""
-    _, key, kind, take, count, _ = args
+    _, key, kind, order, count, _ = args
     value = _find(data, key, kind)
     if not isinstance(value, Collection):
         return value if value is not None or (count == _ONE and kind == _SET) else []
     ranked = value.ranked
-    taken: list[tuple[float, bytes]] = []
+    popped: list[tuple[float, bytes]] = []
     size = 0
-    places = _places(take, len(ranked), 1 if count == _ONE else count, b"%d %b" % (data.now_ms, key))
-    for place in places:
-        taken.append(ranked[place])
-        size += len(ranked[place][1])
+    positions = _places(order, len(ranked), 1 if count == _ONE else count, b"%d %b" % (data.now_ms, key))
+    for position in positions:
+        popped.append(ranked[position])
+        size += len(ranked[position][1])
         if size > MAX_REPLY_BYTES:
             return REPLY_TOO_LONG
     value = _own(data, value)
-    for _, member in taken:
+    for _, member in popped:
         value.remove(member)
     _put_back(data, key, value)
     if kind == _SET:
-        return taken[0][1] if count == _ONE else dict.fromkeys([member for _, member in taken])
+        return popped[0][1] if count == _ONE else dict.fromkeys([member for _, member in popped])
     if count == _ONE:
-        return [taken[0][1], taken[0][0]]
-    return {member: score for score, member in taken}
+        return [popped[0][1], popped[0][0]]
+    return {member: score for score, member in popped}
 
 
 def _places(take: int, length: int, count: int, salt: bytes) -> Iterator[int]:
@@ -216,10 +219,11 @@ def _places(take: int, length: int, count: int, salt: bytes) -> Iterator[int]:
         yield from range(length - 1, length - 1 - count, -1)
     else:
         first = crc32(b"%d %b" % (length, salt)) % length
-        yield from ((first + place) % length for place in range(count))
+        yield from ((first + offset) % length for offset in range(count))
 
 
 def _put_back(data: Keyspace, key: bytes, value: Collection) -> None:
+    """Stores the collection under its key, or removes the key if the collection is empty."""
     if value.items:
         data[key] = value
     else:
@@ -273,10 +277,11 @@ def _zrange(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _size_of(found: list[Any]) -> int:
-    return sum(len(item) for item in found if isinstance(item, bytes))
+    return sum(len(value) for value in found if isinstance(value, bytes))
 
 
 def _fits(args: list[Any], least: int = 1) -> bool:
+    """Returns whether the arguments are a key, a kind of collection and at least `min_members` members."""
     return (
         len(args) >= 2 + least
         and are_keys(args[:1])
@@ -291,11 +296,12 @@ def _fits_put(args: list[Any]) -> bool:
     items = args[3::2]
     match args[1]:
         case 0:
-            return all(item is None for item in items)
+            return all(payload is None for payload in items)
         case 1:
             return are_values(items)
         case _:
-            return all(type(item) is float and item == item for item in items)
+            # Only NaN is not equal to itself.
+            return all(type(score) is float and score == score for score in items)
 
 
 def _fits_pop(args: list[Any]) -> bool:

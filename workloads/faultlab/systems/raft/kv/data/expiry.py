@@ -1,8 +1,8 @@
 """Key expiry as in Redis: SET with EX and related options, EXPIRE, TTL and PERSIST.
 
-By log time (sessions.py): commands that give a deadline end with a stamp, which is the leader's clock when it
-proposes them. A deadline in seconds from now counts from there. When one is due the leader adds an entry
-TICK, which does nothing but move log time on (node/expiry.py).
+Deadlines are in log time (sessions.py). A command that sets a deadline ends with a timestamp from the
+leader's clock, and a relative deadline counts from that. When a key is due, the leader appends a TICK entry,
+which only advances log time (node/expiry.py).
 """
 
 from collections.abc import Callable
@@ -38,7 +38,7 @@ from faultlab.systems.raft.kv.data.keyspace import WRONG_TYPE, Keyspace
 from faultlab.systems.raft.kv.data.strings import ALL_SET_FLAGS, SetFlags, parse_set_flag, prepare_plain_set
 
 MAX_DEADLINE_MS = 2**53
-"""285,000 years; what is beyond is refused as Redis refuses an overflow."""
+"""The latest deadline, about 285,000 years. A later one is refused, just as Redis refuses an overflow."""
 
 
 class When(IntEnum):
@@ -53,7 +53,7 @@ class When(IntEnum):
 
 
 class Condition(IntEnum):
-    """Options of EXPIRE, or-ed: what the deadline before must be."""
+    """The options of EXPIRE as bit flags: conditions on the key's previous deadline."""
 
     NX = 1
     XX = 2
@@ -77,26 +77,26 @@ def _prepare_set(args: list[bytes]) -> Prepared:
     if len(args) == 3:
         return prepare_plain_set(args)
     _, key, value, *options = args
-    flags, when, amount_ms, place = 0, -1, 0, 0
-    while place < len(options):
-        option = options[place].upper()
-        place += 1
-        timed = _SET_OPTIONS.get(option)
-        if timed is None and option != b"KEEPTTL":
+    flags, when, amount_ms, position = 0, -1, 0, 0
+    while position < len(options):
+        option = options[position].upper()
+        position += 1
+        expiry_option = _SET_OPTIONS.get(option)
+        if expiry_option is None and option != b"KEEPTTL":
             flag = parse_set_flag(option)
             if isinstance(flag, str):
                 return flag
             flags |= flag
             continue
-        if when >= 0 or (timed is not None and place == len(options)):
+        if when >= 0 or (expiry_option is not None and position == len(options)):
             return SYNTAX_ERROR
         when = _KEEP
-        if timed is not None:
-            amount = _amount("set", options[place], timed[1], least=1)
+        if expiry_option is not None:
+            amount = _amount("set", options[position], expiry_option[1], least=1)
             if isinstance(amount, str):
                 return amount
-            when, amount_ms = timed[0], amount
-            place += 1
+            when, amount_ms = expiry_option[0], amount
+            position += 1
     if flags and flags not in ALL_SET_FLAGS:
         return error_line("ERR syntax error: NX and XX exclude each other")
     if when < 0:
@@ -156,34 +156,37 @@ def _prepare_ttl(unit_ms: int, until: bool, args: list[bytes]) -> Prepared:
 def _set_until(data: Keyspace, args: list[Any]) -> Result:
     _, key, value, flags, when, amount_ms, _ = args
     old = data.get(key)
-    gets = flags & SetFlags.GET
-    if gets and old is not None and type(old) is not bytes:
+    returns_old = flags & SetFlags.GET
+    if returns_old and old is not None and type(old) is not bytes:
         return WRONG_TYPE
     stored = not (flags & SetFlags.NX and old is not None) and not (flags & SetFlags.XX and old is None)
     if stored:
         data[key] = value
         if when != _KEEP:
             data.expire_at(key, amount_ms if when == _AT else data.now_ms + amount_ms)
-    if gets:
+    if returns_old:
         return old  # type: ignore[return-value]
     return "+OK" if stored else None
 
 
 def _expire(data: Keyspace, args: list[Any]) -> Result:
-    """Returns 1 if the deadline was set, or deleted the key at once."""
+    """Sets a key's deadline and returns 1; returns 0 if the key is missing or a condition fails.
+
+    A deadline in the past deletes the key.
+    """
     _, key, when, amount_ms, conditions, _ = args
     if key not in data:
         return 0
-    before = data.expires.get(key)
-    after = amount_ms if when == _AT else data.now_ms + amount_ms
+    old_deadline = data.expires.get(key)
+    new_deadline = amount_ms if when == _AT else data.now_ms + amount_ms
     if (
-        (conditions & _NX and before is not None)
-        or (conditions & _XX and before is None)
-        or (conditions & _GT and (before is None or after <= before))
-        or (conditions & _LT and before is not None and after >= before)
+        (conditions & _NX and old_deadline is not None)
+        or (conditions & _XX and old_deadline is None)
+        or (conditions & _GT and (old_deadline is None or new_deadline <= old_deadline))
+        or (conditions & _LT and old_deadline is not None and new_deadline >= old_deadline)
     ):
         return 0
-    data.expire_at(key, after)
+    data.expire_at(key, new_deadline)
     return 1
 
 
@@ -192,17 +195,19 @@ def _persist(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _ttl(data: Keyspace, args: list[Any]) -> Result:
-    """-2: no such key; -1: no expiry. The remaining time is computed from the leader's timestamp; the key's
-    existence does not depend on it."""
-    _, key, unit_ms, until, stamp_ms = args
+    """Returns a key's remaining time or deadline; -2 if it does not exist, and -1 if it has no deadline.
+
+    The remaining time is computed from the leader's timestamp. The key's existence does not depend on that.
+    """
+    _, key, unit_ms, absolute, stamp_ms = args
     if key not in data:
         return -2
     deadline_ms = data.expires.get(key)
     if deadline_ms is None:
         return -1
     now_ms = data.now_ms if stamp_ms == UNSTAMPED else max(data.now_ms, stamp_ms)
-    shown_ms = deadline_ms if until else max(0, deadline_ms - now_ms)
-    return shown_ms if unit_ms == 1 else (shown_ms + unit_ms // 2) // unit_ms
+    reply_ms = deadline_ms if absolute else max(0, deadline_ms - now_ms)
+    return reply_ms if unit_ms == 1 else (reply_ms + unit_ms // 2) // unit_ms
 
 
 def _tick(_data: Keyspace, _args: list[Any]) -> Result:

@@ -11,56 +11,56 @@ _ANY, _OPEN, _CLOSE, _NOT, _TO, _ONE, _ESCAPE = b"*[]^-?\\"
 @lru_cache(maxsize=64)
 def compile_glob(pattern: bytes) -> re.Pattern[bytes]:
     """Compiles a glob for `fullmatch`. The first match between two stars is final, so no pattern is slow."""
-    parts: list[list[bytes]] = [[]]
+    segments: list[list[bytes]] = [[]]
     for element in _elements(pattern):
         if element:
-            parts[-1].append(element)
-        elif parts[-1] or len(parts) == 1:
-            parts.append([])
-    first, *rest = (b"".join(part) for part in parts)
+            segments[-1].append(element)
+        elif segments[-1] or len(segments) == 1:
+            segments.append([])
+    first, *rest = (b"".join(segment) for segment in segments)
     if rest:
         *middle, last = rest
-        first += b"".join(b"(?>.*?%b)" % part for part in middle) + b".*" + last
+        first += b"".join(b"(?>.*?%b)" % segment for segment in middle) + b".*" + last
     return re.compile(first, re.DOTALL)
 
 
 def _elements(pattern: bytes) -> Iterator[bytes]:
-    """A regular expression for each element, matching one byte; nothing for a star."""
-    at = 0
-    while at < len(pattern):
-        byte = pattern[at]
-        at += 1
+    """Yields a regular expression for each single-byte element of the glob, and b"" for a star."""
+    position = 0
+    while position < len(pattern):
+        byte = pattern[position]
+        position += 1
         if byte == _ANY:
             yield b""
         elif byte == _ONE:
             yield b"."
         elif byte == _OPEN:
-            allowed, at = _class(pattern, at)
+            allowed, position = _class(pattern, position)
             yield b"[%b]" % b"".join(map(_literal, sorted(allowed))) if allowed else b"(?!)"
         else:
-            if byte == _ESCAPE and at < len(pattern):
-                byte = pattern[at]
-                at += 1
+            if byte == _ESCAPE and position < len(pattern):
+                byte = pattern[position]
+                position += 1
             yield _literal(byte)
 
 
 def _class(pattern: bytes, at: int) -> tuple[set[int], int]:
-    """The bytes between brackets, and where it resumes. A bracket need not be closed at the end."""
+    """Returns the bytes that a bracket class matches, and the position after it. A final `]` is optional."""
     inverted = pattern[at : at + 1] == b"^"
     at += inverted
-    found: set[int] = set()
+    listed: set[int] = set()
     while at < len(pattern) and pattern[at] != _CLOSE:
         if pattern[at] == _ESCAPE and at + 1 < len(pattern):
             at += 1
-            found.add(pattern[at])
+            listed.add(pattern[at])
         elif pattern[at + 1 : at + 2] == b"-" and at + 2 < len(pattern):
             low, high = sorted((pattern[at], pattern[at + 2]))
-            found.update(range(low, high + 1))
+            listed.update(range(low, high + 1))
             at += 2
         else:
-            found.add(pattern[at])
+            listed.add(pattern[at])
         at += 1
-    return (set(range(256)) - found if inverted else found), at + 1
+    return (set(range(256)) - listed if inverted else listed), at + 1
 
 
 def _literal(byte: int) -> bytes:

@@ -13,7 +13,7 @@ from faultlab.systems.raft.kv.data.keyspace import Keyspace
 MAX_KEY_BYTES = 64 * 1024
 MAX_VALUE_BYTES = 1024 * 1024
 MAX_REPLY_BYTES = 8 * 1024 * 1024
-"""The values that one MGET or LRANGE may answer with."""
+"""The limit on the values in the reply to one MGET or LRANGE."""
 
 INT64_MIN, INT64_MAX = -(2**63), 2**63 - 1
 _INT64_DIGITS = 20
@@ -76,12 +76,11 @@ class Command(NamedTuple):
 
     spec: CommandSpec
     prepare: Callable[[list[bytes]], Prepared]
-    """Given the words of a request whose number is right: checks limits and syntax, and encodes it as one of
-    the `Instruction`s."""
+    """Checks the limits and syntax of a request with the right arity, and encodes it as an `Instruction`."""
 
 
 class Instruction(NamedTuple):
-    """One command as the log, or a read, holds it: a MessagePack array `[op, ...arguments]`."""
+    """One operation in its encoded form, a MessagePack array `[op, ...arguments]`, as the log stores it."""
 
     op: Op
     since: int
@@ -94,8 +93,11 @@ class Instruction(NamedTuple):
     keys: slice = slice(1, 2)
     """The elements of the array that are keys which a write may change."""
     stamped: bool = False
-    """It depends on the time. So its last argument is UNSTAMPED, in whose place the leader puts its clock
-    when it proposes the command, and log time has moved on to that when it is done (`Keyspace.now_ms`)."""
+    """Whether the operation depends on the time.
+
+    If so, its last argument is UNSTAMPED, which the leader replaces with its clock. Log time
+    (`Keyspace.now_ms`) advances to that timestamp before a write runs.
+    """
 
 
 encode = msgspec.msgpack.Encoder().encode
@@ -113,7 +115,7 @@ READ_FLAGS = ("readonly",)
 
 
 def parse_integer(text: bytes) -> int | None:
-    """A 64-bit integer in Redis' strict spelling (no spaces, no plus, no leading zeros), or None."""
+    """Parses a 64-bit integer by Redis' strict rules (no spaces, plus or leading zeros); None if invalid."""
     if len(text) > _INT64_DIGITS:
         return None
     try:
@@ -124,7 +126,7 @@ def parse_integer(text: bytes) -> int | None:
 
 
 def prepare_keys(op: Op) -> Callable[[list[bytes]], Prepared]:
-    """Prepares a command whose arguments are all keys."""
+    """Returns the `prepare` function for a command whose arguments are all keys."""
     number = int(op)
 
     def run(args: list[bytes]) -> Prepared:
@@ -138,7 +140,7 @@ def prepare_keys(op: Op) -> Callable[[list[bytes]], Prepared]:
 
 
 def prepare_values(op: Op) -> Callable[[list[bytes]], Prepared]:
-    """Prepares a command that takes a key and one or more values."""
+    """Returns the `prepare` function for a command that takes a key and one or more values."""
     number = int(op)
 
     def run(args: list[bytes]) -> Prepared:
@@ -167,10 +169,10 @@ def are_integers(args: list[Any], low: int = INT64_MIN, high: int = INT64_MAX) -
 
 
 def is_key(args: list[Any]) -> bool:
-    """One key and nothing else."""
+    """Returns whether the arguments are exactly one valid key."""
     return len(args) == 1 and are_keys(args)
 
 
 def is_key_with_values(args: list[Any]) -> bool:
-    """One key and one value or more."""
+    """Returns whether the arguments are one valid key and at least one valid value."""
     return are_keys(args[:1]) and are_values(args[1:])

@@ -14,7 +14,7 @@ from collections.abc import Container, Iterable
 
 BUCKETS = 4096
 _STEP_KEYS = 20_000
-"""Some milliseconds of work."""
+"""The keys indexed per step, which takes a few milliseconds."""
 
 
 class KeyIndex:
@@ -32,7 +32,7 @@ class KeyIndex:
         self.size += 1
 
     def build(self) -> bool:
-        """Takes a step; whether all keys are in their buckets."""
+        """Indexes the next batch of keys; returns whether the index is complete."""
         step = self._missing[-_STEP_KEYS:]
         del self._missing[-_STEP_KEYS:]
         buckets, crc = self._buckets, zlib.crc32
@@ -42,11 +42,11 @@ class KeyIndex:
         return not self._missing
 
     def read(self, bucket: int, data: Container[bytes]) -> list[bytes]:
-        """The keys of a bucket that are there, each once."""
-        before = self._buckets.get(bucket)
-        if not before:
+        """Returns the bucket's keys that are still in `data`, without duplicates, and prunes the others."""
+        indexed = self._buckets.get(bucket)
+        if not indexed:
             return []
-        keys = [key for key in dict.fromkeys(before) if key in data]
-        self.size -= len(before) - len(keys)
+        keys = [key for key in dict.fromkeys(indexed) if key in data]
+        self.size -= len(indexed) - len(keys)
         self._buckets[bucket] = keys
         return keys

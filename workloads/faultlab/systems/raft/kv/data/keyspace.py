@@ -1,6 +1,6 @@
 """One store's keys, values and deadlines, which this package's functions change in log order.
 
-`pass_time` removes a key when log time reaches its deadline, at the same entry on every member. Until then
+`advance_time` removes a key when log time reaches its deadline, at the same entry on every member. Until then
 the key exists, whatever any clock says.
 """
 
@@ -27,7 +27,7 @@ WRONG_TYPE = error_line("WRONGTYPE Operation against a key holding the wrong kin
 
 
 class ListValue(msgspec.Struct):
-    """A list, and how much it holds."""
+    """A list value. `size` is the number of bytes that count against MAX_LIST_BYTES."""
 
     items: list[bytes]
     size: int
@@ -49,8 +49,11 @@ def type_name(value: Value | None) -> str:
 
 
 class Keyspace(dict[bytes, Value]):
-    """The map itself. A function that changes a value (INCR, RPUSH) uses `data[key] = value` and leaves the
-    key's deadline; one that replaces it (SET) uses `put`, and one that deletes it `remove`."""
+    """The map from keys to values, with the keys' deadlines.
+
+    To change a value and keep its deadline (INCR, RPUSH), use `data[key] = value`. To replace a value and
+    clear its deadline (SET), use `put`. To delete a key, use `remove`.
+    """
 
     __slots__ = ("_queue", "expires", "generation", "index", "now_ms")
 
@@ -59,16 +62,16 @@ class Keyspace(dict[bytes, Value]):
     ) -> None:
         super().__init__(data or {})
         self.generation = next(GENERATIONS)
-        """Regenerated at each freeze."""
+        """The copy-on-write generation, which changes at each freeze."""
         self.now_ms = now_ms
-        """Log time: the latest stamp of an entry so far (sessions.py)."""
+        """Log time: the latest timestamp of any entry so far (sessions.py)."""
         self.expires: dict[bytes, int] = dict(expires or {})
         """Each key's deadline in log time."""
         self._queue = [(deadline_ms, key) for key, deadline_ms in self.expires.items()]
         """A heap of all deadlines in `expires`, plus outdated ones."""
         heapq.heapify(self._queue)
         self.index: KeyIndex | None = None
-        """Built by the first scan."""
+        """The index for SCAN, which the first scan builds."""
 
     def put(self, key: bytes, value: Value) -> None:
         """Sets a value and clears the key's deadline."""
@@ -97,12 +100,12 @@ class Keyspace(dict[bytes, Value]):
         """Advances log time to `now_ms` if that is later; expires and returns up to MAX_EXPIRED_AT_ONCE
         keys."""
         self.now_ms = now_ms = max(now_ms, self.now_ms)
-        gone: list[bytes] = []
-        while self.is_due(now_ms) and len(gone) < MAX_EXPIRED_AT_ONCE:
+        expired: list[bytes] = []
+        while self.is_due(now_ms) and len(expired) < MAX_EXPIRED_AT_ONCE:
             _, key = heapq.heappop(self._queue)
             del self[key], self.expires[key]
-            gone.append(key)
-        return gone
+            expired.append(key)
+        return expired
 
     def is_due(self, now_ms: int) -> bool:
         """Whether a key would expire at log time `now_ms`."""
@@ -134,7 +137,7 @@ class IndexedKeyspace(Keyspace):
 
 
 def index_of(data: Keyspace) -> KeyIndex:
-    """The store's index, which may have to be built."""
+    """Returns the keyspace's index, creating it if there is none. A new index still has to be built."""
     if data.index is None:
         data.index = KeyIndex(data)
         # Change the class in place, since the map is shared. Until the first scan, writes pay nothing for it.

@@ -1,4 +1,4 @@
-"""Which keys there are: DBSIZE, KEYS and SCAN, as in Redis.
+"""Commands that count and list keys: DBSIZE, KEYS and SCAN, as in Redis.
 
 With logins, a listing contains only keys that the user may read: the receiving member appends the user's
 prefixes to the command (`confine`).
@@ -91,9 +91,9 @@ def _keys(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _scan(data: Keyspace, args: list[Any]) -> Result:
-    """The next cursor, 0 at the end, and keys. There may be none.
+    """Returns the next cursor, which is 0 at the end, and a possibly empty list of keys.
 
-    A cursor is the number of the next bucket plus one; it stays while the index is being built.
+    A cursor is the number of the next bucket plus one. It does not advance while the index is being built.
     """
     _, cursor, pattern, count, kind, prefixes = args
     index = index_of(data)
@@ -116,9 +116,10 @@ def _scan(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _chosen(keys: list[bytes], pattern: bytes, prefixes: list[bytes] | None) -> list[bytes]:
+    """Returns the keys that match the glob `pattern` and, unless `prefixes` is None, one of the prefixes."""
     if prefixes is not None:
-        begins = tuple(prefixes)
-        keys = [key for key in keys if key.startswith(begins)]
+        allowed_prefixes = tuple(prefixes)
+        keys = [key for key in keys if key.startswith(allowed_prefixes)]
     if pattern == b"*":
         return keys
     matches = compile_glob(pattern).fullmatch
@@ -155,7 +156,7 @@ def _are_prefixes(argument: object) -> bool:
 
 
 _FLAGS = (*READ_FLAGS, "no_multi")
-"""Their replies may differ between members, so they are not allowed in transactions."""
+"""The replies of KEYS and SCAN may differ between members, so they are not allowed in transactions."""
 
 COMMANDS = (
     Command(CommandSpec("DBSIZE", 1, Kind.READ, "How many keys there are.", READ_FLAGS), _prepare_dbsize),

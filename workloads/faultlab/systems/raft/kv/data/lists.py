@@ -34,7 +34,7 @@ from faultlab.systems.raft.kv.data.instruction import (
 from faultlab.systems.raft.kv.data.keyspace import WRONG_TYPE, Keyspace, ListValue, Value
 
 MAX_LIST_BYTES = 64 * 1024 * 1024
-"""The values of one list, each counted with ITEM_OVERHEAD_BYTES; a push beyond it is refused."""
+"""The size limit of a list, with ITEM_OVERHEAD_BYTES added per value. A push beyond it is refused."""
 ITEM_OVERHEAD_BYTES = 16
 
 _LPUSH = int(Op.LPUSH)
@@ -52,7 +52,7 @@ def size_of(items: Sequence[bytes]) -> int:
 
 
 def own_list(data: Keyspace, value: ListValue) -> ListValue:
-    """The list, or a copy where a frozen store shares it: to be changed in place and put back."""
+    """Returns the list, or a copy of it if a frozen store shares it. Store the result after changing it."""
     if value.generation == data.generation:
         return value
     return ListValue(value.items.copy(), value.size, data.generation)
@@ -79,7 +79,7 @@ def _prepare_pop(name: str, end: int, args: list[bytes]) -> Prepared:
 
 
 def _push(data: Keyspace, args: list[Any]) -> Result:
-    """Adds to one end of the list, which need not be there yet; its new length."""
+    """Adds values to one end of a list, creating it if necessary, and returns its new length."""
     op, key, *items = args
     value = data.get(key)
     if value is None:
@@ -102,28 +102,28 @@ def _push(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _pop(data: Keyspace, args: list[Any]) -> Result:
-    """Takes values from one end, a single one where the count is _ONE; a list without values is no key."""
+    """Pops values from one end of a list, and removes the key if the list becomes empty."""
     _, key, end, count = args
     value = data.get(key)
     if value is None:
         return None
     if type(value) is not ListValue:
         return WRONG_TYPE
-    wanted = min(1 if count == _ONE else count, len(value.items))
-    if not wanted:
+    pop_count = min(1 if count == _ONE else count, len(value.items))
+    if not pop_count:
         return []
-    taken = value.items[:wanted] if end == _LEFT else value.items[-wanted:][::-1]
-    size = size_of(taken)
+    popped = value.items[:pop_count] if end == _LEFT else value.items[-pop_count:][::-1]
+    size = size_of(popped)
     if size > MAX_REPLY_BYTES:
         return REPLY_TOO_LONG
-    if wanted == len(value.items):
+    if pop_count == len(value.items):
         data.remove(key)
     else:
         value = own_list(data, value)
-        del value.items[slice(None, wanted) if end == _LEFT else slice(-wanted, None)]
+        del value.items[slice(None, pop_count) if end == _LEFT else slice(-pop_count, None)]
         value.size -= size
         data[key] = value
-    return taken[0] if count == _ONE else list[Result](taken)
+    return popped[0] if count == _ONE else list[Result](popped)
 
 
 def _llen(data: Keyspace, args: list[Any]) -> Result:
@@ -145,7 +145,10 @@ def _lrange(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _slice_of(value: Value | None, start: int, stop: int) -> list[bytes] | None:
-    """Both ends included, negative ones counted from the end; None: not a list."""
+    """Returns the values from `start` to `stop`, inclusive; None if the value is not a list.
+
+    Negative positions count from the end.
+    """
     if value is None:
         return []
     if type(value) is not ListValue:

@@ -1,4 +1,4 @@
-"""Strings and counters: SET, GET, CAS, INCR and their kind, as in Redis. How SET is sent is in expiry.py."""
+"""Strings and counters: SET, GET, CAS, INCR and similar commands. SET's options are parsed in expiry.py."""
 
 from collections.abc import Callable
 from enum import IntEnum
@@ -37,7 +37,7 @@ from faultlab.systems.raft.kv.data.keyspace import WRONG_TYPE, Keyspace
 
 
 class SetFlags(IntEnum):
-    """Options of SET, or-ed."""
+    """The options of SET as bit flags."""
 
     NX = 1
     XX = 2
@@ -48,12 +48,12 @@ _SET, _INCR, _CAS, _MSET = int(Op.SET), int(Op.INCR), int(Op.CAS), int(Op.MSET)
 _NX, _XX, _GET = int(SetFlags.NX), int(SetFlags.XX), int(SetFlags.GET)
 _SET_FLAGS = {b"NX": _NX, b"XX": _XX, b"GET": _GET}
 ALL_SET_FLAGS = (1, 2, 4, 5, 6)
-"""NX, XX, GET; NX and XX exclude each other."""
+"""The valid combinations of `SetFlags`. NX and XX exclude each other."""
 _OVERFLOW = error_line("ERR increment or decrement would overflow")
 
 
 def parse_set_flag(option: bytes) -> int | str:
-    """The flag of an option in upper case, or an error line."""
+    """Returns the flag for an upper-case option of SET, or an error reply."""
     flag = _SET_FLAGS.get(option)
     if flag is not None:
         return flag
@@ -157,20 +157,21 @@ def _cas(data: Keyspace, args: list[Any]) -> Result:
 
 def _mset(data: Keyspace, args: list[Any]) -> Result:
     data.update(zip(args[1::2], args[2::2], strict=True))
-    for key in args[1::2] if data.expires else ():
-        data.expires.pop(key, None)
+    if data.expires:
+        for key in args[1::2]:
+            data.expires.pop(key, None)
     return "+OK"
 
 
 def _append(data: Keyspace, args: list[Any]) -> Result:
-    """Adds to the end of the value, which need not be there yet; its new length."""
-    _, key, more = args
+    """Appends to a string, creating it if necessary, and returns its new length."""
+    _, key, suffix = args
     value = data.get(key, b"")
     if type(value) is not bytes:
         return WRONG_TYPE
-    if len(value) + len(more) > MAX_VALUE_BYTES:
+    if len(value) + len(suffix) > MAX_VALUE_BYTES:
         return VALUE_TOO_LONG
-    data[key] = value = value + more
+    data[key] = value = value + suffix
     return len(value)
 
 
@@ -202,7 +203,7 @@ def _get(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _mget(data: Keyspace, args: list[Any]) -> Result:
-    """A list among the values shows as null, as in Redis."""
+    """Returns the value of each key. As in Redis, a key of another type yields null."""
     values: list[Result] = []
     size = 0
     for key in args[1:]:

@@ -1,22 +1,22 @@
-"""All commands on keys: what clients may send, and what the log may hold.
+"""The table of all commands on keys: what clients may send, and what the log may contain.
 
-**To add one**, write its functions into the module of its type and put two rows there:
+**To add a command**, write its functions in the module of its data type, and add two rows there:
 
-1. in COMMANDS a `Command`: how clients send it, and the function that checks and encodes it;
-2. in INSTRUCTIONS an `Instruction`: a number of its own in `Op` (logs keep numbers: never use one twice,
-   never change one), the version of the log format that brought it, the function that does it, what its
-   arguments look like, and which of them are the keys that it may change, if it is not the first alone.
+1. a `Command` in COMMANDS: how clients send it, and the function that checks and encodes it;
+2. an `Instruction` in INSTRUCTIONS: a new number in `Op` (logs store the numbers, so never reuse or change
+   one), the log format version that introduces it, the function that executes it, the validator of its
+   arguments, and which arguments are keys that it may change, unless only the first is.
 
-A new module has its line in `_MODULES`. That is all: REQ, transactions, permissions, followers that pass
-commands on, and the gate that keeps a new command out of the log while a member runs an older version
-(version_gate.py) follow from the rows. An existing operation never changes its arguments or meaning: logs
-hold it, and older members must do the same with it. What clients may say anew (an option of SET) becomes an
-operation of its own.
+List a new module in `_MODULES`. Everything else follows from the rows: REQ, transactions, permissions,
+forwarding by followers, and the gate that keeps a new command out of the log while a member runs an older
+version (version_gate.py). An existing operation never changes its arguments or meaning, because logs contain
+it and older members must execute it identically. A new option, of SET for example, needs a new operation.
 
-`since` of a new row is LOG_VERSION. The first row added after a release raises that by one.
+`since` of a new row is LOG_VERSION. The first row added after a release raises LOG_VERSION by one.
 """
 
 from collections.abc import Mapping
+from itertools import chain
 from types import MappingProxyType
 
 from faultlab.runtime.resp.handler import Kind
@@ -28,19 +28,18 @@ LOG_VERSION = 2
 
 _MODULES = (strings, lists, collection_commands, keys, listing, expiry)
 
-COMMANDS: Mapping[str, Command] = MappingProxyType(
-    {row.spec.name: row for module in _MODULES for row in module.COMMANDS}
-)
+_ALL_COMMANDS = tuple(chain.from_iterable(module.COMMANDS for module in _MODULES))
+_ALL_INSTRUCTIONS = tuple(chain.from_iterable(module.INSTRUCTIONS for module in _MODULES))
+
+COMMANDS: Mapping[str, Command] = MappingProxyType({row.spec.name: row for row in _ALL_COMMANDS})
 """The commands by upper-case name."""
 
-INSTRUCTIONS: Mapping[int, Instruction] = MappingProxyType(
-    {int(row.op): row for module in _MODULES for row in module.INSTRUCTIONS}
-)
+INSTRUCTIONS: Mapping[int, Instruction] = MappingProxyType({int(row.op): row for row in _ALL_INSTRUCTIONS})
 """The instructions by operation code."""
 
 
 def _check(commands: Mapping[str, Command], instructions: Mapping[int, Instruction]) -> None:
-    """Two modules with the same name or number would silently lose one."""
+    """Asserts that the tables are consistent. A duplicate name or op would silently replace another row."""
     assert len(commands) == sum(len(module.COMMANDS) for module in _MODULES), "duplicate command"
     assert len(instructions) == sum(len(module.INSTRUCTIONS) for module in _MODULES), "duplicate Op"
     assert all(1 <= row.since <= LOG_VERSION for row in instructions.values()), "since is beyond LOG_VERSION"

@@ -1,7 +1,7 @@
 """Instruments a process so that the observer sees every incoming message and every Ready.
 
-`WatchedRaft` is the real core with hooks that feed the invariants (safety.py), the coverage marks (marks.py)
-and the trace. They do not change its behaviour.
+`InstrumentedRaft` is the real core with hooks that feed the invariants (safety.py), the coverage marks
+(marks.py) and the trace. The hooks do not change its behaviour.
 """
 
 from collections.abc import Callable
@@ -28,7 +28,7 @@ STATE_STRIDE = 16
 
 
 class WatchedRaft(Raft):
-    """The core, watched. Give it `observer` and `seen` before its first Ready."""
+    """A core that reports to an observer. Set `observer` and `view` before its first Ready."""
 
     observer: Observer
     seen: ProcessView
@@ -46,14 +46,14 @@ class WatchedRaft(Raft):
 
 
 class SimEventReporter(EventReporter):
-    """Discards the member's events, and checks its state periodically instead."""
+    """Passes snapshots and periodic states to the observer. Keeps events only if `keeps_events` is set."""
 
     observer: Observer
     seen: ProcessView
     keeps_events: bool
 
     def core(self, event: CoreEvent) -> None:
-        """Ignores the event, which the observer has already seen in the Ready."""
+        """Keeps the event only if `keeps_events` is set. The observer has already seen it in the Ready."""
         if self.keeps_events:
             super().core(event)
 
@@ -64,14 +64,17 @@ class SimEventReporter(EventReporter):
             super().snapshot_taken(meta, detail)
 
     def checkpoint(self, store: KeyValueStore) -> None:
-        """After every STATE_STRIDE-th entry."""
+        """Has the observer compare the store with other members'.
+
+        Called after every STATE_STRIDE-th entry.
+        """
         self.observer.state(self.seen, store)
         if self.keeps_events:
             super().checkpoint(store)
 
 
 Synced = Callable[[list[Entry], HardState | None, SnapshotMeta | None], None]
-"""Called when these are durable: entries, a hard state, a snapshot that the log begins with."""
+"""Called after a sync with what became durable: entries, a hard state and an installed snapshot."""
 
 
 class WatchedStorage:
@@ -87,16 +90,14 @@ class WatchedStorage:
     def __getattr__(self, name: str) -> Any:
         return getattr(self._storage, name)
 
-    # The node reads these two in every turn, and `__getattr__` is ten times slower than a property.
+    # The node reads these two in every loop iteration, and `__getattr__` is ten times slower than a property.
 
     @property
     def bytes_behind_snapshot(self) -> int:
-        """The storage's."""
         return self._storage.bytes_behind_snapshot
 
     @property
     def pending_bytes(self) -> int:
-        """The storage's."""
         return self._storage.pending_bytes
 
     def add_entries(self, entries: list[Entry]) -> None:

@@ -51,4 +51,4 @@ MARKS = MappingProxyType(
         "wall clock behind log time": "A leader's wall clock was behind log time.",
     }
 )
-"""Each mark, and what it means."""
+"""The description of each mark, by name."""

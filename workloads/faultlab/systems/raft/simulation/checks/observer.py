@@ -29,7 +29,7 @@ _CONFIGURATION = int(EntryKind.CONFIGURATION)
 _REQ = int(Op.REQ)
 _TICK = int(Op.TICK)
 _STAMPED = (_REQ, int(Op.SESSION_OPEN), int(Op.SESSION_CLOSE), int(Op.EXEC), _TICK)
-"""Their last argument is the wall clock of the leader that proposed them."""
+"""The ops whose last argument is the wall clock of the leader that proposed them."""
 
 
 class ProcessView:
@@ -57,10 +57,10 @@ class ProcessView:
         self.commit_when_elected = 0
         self.configuration = configuration
         self.before = configuration
-        """The previous configuration, which a commit in the same turn may have used."""
+        """The previous configuration, which a commit in the same Ready may have used."""
         self.configuration_index = 0
         self.chunk_from: tuple[str, int] | None = None
-        """Sender and index of the part of a snapshot that came last."""
+        """The sender and the snapshot index of the latest chunk received."""
 
 
 class Observer:
@@ -71,27 +71,27 @@ class Observer:
         self._marks = marks
         self._recorder = recorder
         self.seen: dict[str, ProcessView] = {}
-        """The running process of each machine."""
+        """The view of the running process on each machine."""
         self.applied = 0
         """The highest index that any member has applied."""
         self.configuration = Configuration()
-        """The committed one of highest index."""
+        """The latest committed configuration."""
         self._configuration_at = -1
         self.lost: dict[str, None] = {}
         """Names of members that have lost data."""
         self._campaigns: dict[int, dict[str, None]] = {}
         self._won: dict[int, str] = {}
         self._handed: dict[str, None] = {}
-        """Members that a leader is handing over to."""
+        """The members that a leader is transferring its leadership to."""
         self._requests: dict[tuple[int, int], int] = {}
-        """Session and number to the term in which it was committed first."""
+        """For each (session, request number), the term in which the request was first committed."""
         self._log_time_ms = 0
         self.violation: str | None = None
         self.error: BaseException | None = None
         """The exception that broke a member, if one did."""
 
     def violated(self, member: str, what: str) -> None:
-        """An invariant was broken; the first one is the run's result."""
+        """Records a violated invariant. The first violation is the run's result."""
         self._recorder.note("violation", member, text=what)
         if self.violation is None:
             self.violation = what
@@ -101,9 +101,9 @@ class Observer:
         self.seen[seen.process.machine.name] = seen
 
     def ended(self, machine: str) -> None:
-        """A process has ended."""
-        seen = self.seen.pop(machine, None)
-        if seen is not None and seen.role == "leader" and seen.configuration.joint:
+        """Records that the process on a machine has ended."""
+        view = self.seen.pop(machine, None)
+        if view is not None and view.role == "leader" and view.configuration.joint:
             self._marks.reach("leader lost in joint consensus")
 
     # Callbacks from the instrumented core.
@@ -159,7 +159,7 @@ class Observer:
         self._safety.synced(seen.process.id, entries, state, installed)
 
     def snapshot_taken(self, seen: ProcessView, index: int) -> None:
-        """A member has made its state durable."""
+        """Records a member's durable snapshot, and drops old history to bound the memory."""
         self._recorder.note("snapshot", seen.process.machine.name, index=index)
         self._marks.reach("snapshot taken")
         self._safety.compact(seen.process.id, index, seen.log)
@@ -167,14 +167,15 @@ class Observer:
             self._requests = dict(list(self._requests.items())[-WINDOW:])
 
     def state(self, seen: ProcessView, store: KeyValueStore) -> None:
-        """A member's state is to be compared."""
+        """Checks that the member's state equals that of every other member at the same index."""
         self._safety.state(seen.process.id, store.applied_index, store.fingerprint())
 
     # Checks and marks.
 
     def _committed(self, seen: ProcessView, core: Raft, commit: int) -> None:
+        """Checks a member's new commit index, and tracks the latest committed configuration."""
         machine = seen.process.machine
-        first_known = self._safety.commit
+        previous_commit = self._safety.commit
         self._recorder.note("commit", machine.name, index=commit)
         leads = core.role == "leader" and commit > seen.commit_when_elected
         configurations = (seen.before, core.configuration) if leads else ()
@@ -182,8 +183,8 @@ class Observer:
         seen.commit = commit
         if (
             core.role == "leader"
-            and commit > first_known
-            and seen.log.term(first_known + 1) not in (None, core.term)
+            and commit > previous_commit
+            and seen.log.term(previous_commit + 1) not in (None, core.term)
         ):
             self._marks.reach("entry of an earlier term committed")
         if seen.configuration_index <= commit and seen.configuration_index > self._configuration_at:
@@ -192,7 +193,7 @@ class Observer:
         seen.before = seen.configuration
 
     def _check_log_version(self, member: str, log_version: int, entries: list[Entry]) -> None:
-        """A member of an older version must not get what it does not know: it would end, at every start."""
+        """Reports a violation if an older member must apply an unknown command, which would crash it."""
         for entry in entries:
             if (
                 entry.data
@@ -202,7 +203,7 @@ class Observer:
                 self.violated(member, f"rollout: {member} cannot apply entry {entry.index}: it is too old")
 
     def _first_applied(self, entries: list[Entry]) -> None:
-        """Handles entries that no member has applied before."""
+        """Records the coverage marks of entries that no member has applied before."""
         for entry in entries:
             if entry.index <= self.applied or not entry.data or entry.kind == _CONFIGURATION:
                 continue
@@ -275,8 +276,8 @@ class Observer:
         self._safety.elected(member, event.term, seen.log)
 
     def _campaign(self, seen: ProcessView, term: int) -> None:
-        before = self._campaigns.get(term - 1)
-        if before is not None and len(before) > 1 and term - 1 not in self._won:
+        previous_candidates = self._campaigns.get(term - 1)
+        if previous_candidates is not None and len(previous_candidates) > 1 and term - 1 not in self._won:
             self._marks.reach("vote split")
         self._campaigns.setdefault(term, {})[seen.process.id] = None
 

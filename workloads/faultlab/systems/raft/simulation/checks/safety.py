@@ -1,17 +1,17 @@
 """Checks Raft's invariants at every step (paper, figure 3; thesis, chapter 3).
 
-Everything is incremental: an entry is checked when it is written, synced, committed and applied, a leader
-when it is elected, a state at every so many entries. What is kept is what the cluster as a whole has
-acknowledged so far; no member's log is ever read through.
+All checks are incremental. An entry is checked when it is written, synced, committed and applied, a leader
+when it is elected, and a state at regular intervals. The checker keeps what the cluster has acknowledged so
+far, and never reads through a member's log.
 
 - election safety: a term has one leader;
-- log matching: an index and a term name one entry, and one entry before it;
-- commitment: what a leader commits is durable on a majority of each half of its configuration, and ends
-  with an entry of its own term (5.4.2);
+- log matching: an index and a term identify one entry, and the entry before it;
+- commitment: what a leader commits is durable on a majority of each half of its configuration, and ends with
+  an entry of its own term (5.4.2);
 - leader completeness: a leader has every entry that was committed in an earlier term;
-- state machine safety: all members apply the same entry at an index, and come to the same state by it;
-- no committed entry is lost: a committed index never holds another entry;
-- durability: a member comes back with every entry and vote that it had made durable.
+- state machine safety: all members apply the same entry at an index, and reach the same state;
+- no committed entry is lost: a committed index never gets another entry;
+- durability: a member restarts with every entry and vote that it had made durable.
 """
 
 from collections.abc import Callable, Iterable
@@ -21,14 +21,14 @@ from faultlab.systems.raft.core.messages import Entry, HardState, SnapshotMeta
 from faultlab.systems.raft.storage.store import Recovered
 
 WINDOW = 4096
-"""Committed entries that stay available for comparison after a snapshot, so that long runs stay small."""
+"""The number of entries before a snapshot that are kept for comparison. It bounds the memory of long runs."""
 
 Report = Callable[[str, str], None]
-"""Called with a member and what it broke."""
+"""Called with a member and a description of the invariant that it violated."""
 
 
 class Committed:
-    """One committed index: which entry, and the term in which it was committed."""
+    """The term of a committed entry, and the term (`by_term`) of the leader that committed it."""
 
     __slots__ = ("by_term", "term")
 
@@ -53,7 +53,7 @@ class ShadowLog:
             self.last = entry.index
 
     def term(self, index: int) -> int | None:
-        """None where the log does not say."""
+        """Returns the term of the entry at `index`; None if it is missing or compacted."""
         return self.base_term if index == self.base else self.terms.get(index)
 
     def write(self, entries: list[Entry]) -> None:
@@ -73,7 +73,7 @@ class ShadowLog:
             self.terms = {later: term for later, term in self.terms.items() if later > index}
 
     def install(self, index: int, term: int) -> None:
-        """The log restarts after a snapshot."""
+        """Restarts the log after a snapshot with this index and term."""
         self.terms.clear()
         self.base = self.last = index
         self.base_term = term
@@ -97,15 +97,18 @@ class Safety:
         self._report = report
         self._leaders: dict[int, str] = {}
         self._entries: dict[tuple[int, int], tuple[int, bytes, int]] = {}
+        """For each (index, term): the previous entry's term, and the entry's data and kind."""
         self._durable: dict[tuple[int, int], dict[str, None]] = {}
+        """For each (index, term): the members that have synced the entry."""
         self._members: dict[str, Durable] = {}
         self._committed: dict[int, Committed] = {}
         self._states: dict[int, str] = {}
+        """The fingerprint of the state after each index that was compared."""
         self.commit = 0
         """The highest index that anybody has committed."""
 
     def elected(self, member: str, term: int, log: ShadowLog) -> None:
-        """A member has won a term."""
+        """Checks election safety and leader completeness for a member that has won `term`."""
         first = self._leaders.setdefault(term, member)
         if first != member:
             self._report(member, f"election safety: {first} and {member} both lead term {term}")
@@ -121,33 +124,37 @@ class Safety:
                 return
 
     def written(self, member: str, entries: list[Entry], log: ShadowLog) -> None:
-        """Records entries in a member's log, replacing it from the first one's index on."""
+        """Records entries that replace a member's log from the first one's index on, and checks
+        log matching."""
         known = self._entries
         if entries[0].index <= log.last:
             self._replaced(member, entries, log)
         log.write(entries)
-        before = log.term(entries[0].index - 1) or 0
+        previous_term = log.term(entries[0].index - 1) or 0
         for entry in entries:
             index, term = entry.index, entry.term
-            found = known.setdefault((index, term), (before, entry.data, entry.kind))
-            if found[0] != before or found[1] != entry.data or found[2] != entry.kind:
+            first_previous, first_data, first_kind = known.setdefault(
+                (index, term), (previous_term, entry.data, entry.kind)
+            )
+            if first_previous != previous_term or first_data != entry.data or first_kind != entry.kind:
                 self._report(
                     member,
                     f"log matching: entry {index} of term {term} at {member} differs from that of another"
-                    f" member, or follows one of term {before} in place of {found[0]}",
+                    f" member, or follows one of term {previous_term} in place of {first_previous}",
                 )
-            before = term
+            previous_term = term
 
     def started(self, member: str, recovered: Recovered) -> ShadowLog:
-        """Checks that a starting member has everything that it synced before.
+        """Checks that a starting member has everything that it synced before, and returns its shadow log.
 
-        A member whose data has a different uuid has lost its state: peers must refuse it, see `revived`.
+        A member whose data has a different uuid has lost its state. Peers must refuse it; see
+        `report_revived`.
         """
         snapshot, entries = recovered.snapshot, recovered.entries
         log = ShadowLog(snapshot.index, snapshot.term, entries)
-        before = self._members.get(member)
-        if before is not None and before.uuid == recovered.uuid:
-            self._compare(member, before, log, recovered.hard_state)
+        durable = self._members.get(member)
+        if durable is not None and durable.uuid == recovered.uuid:
+            self._compare(member, durable, log, recovered.hard_state)
         shadow = ShadowLog(snapshot.index, snapshot.term, entries)
         self._members[member] = Durable(shadow, recovered.hard_state, recovered.uuid)
         self._note_durable(member, entries)
@@ -164,7 +171,7 @@ class Safety:
     def synced(
         self, member: str, entries: list[Entry], state: HardState | None, installed: SnapshotMeta | None
     ) -> None:
-        """A group is durable at a member: a snapshot that its log begins with, entries, a hard state."""
+        """Records what a member has made durable: an installed snapshot, entries and a hard state."""
         durable = self._members[member]
         if installed is not None:
             durable.log.install(installed.index, installed.term)
@@ -180,7 +187,10 @@ class Safety:
             durable.setdefault((entry.index, entry.term), {})[member] = None
 
     def _compare(self, member: str, before: Durable, log: ShadowLog, state: HardState) -> None:
-        """A shorter log is right only where what is gone was replaced, which shows in the term at its end."""
+        """Reports a violation if a restarted member has lost a durable term, vote or entry.
+
+        A shorter log is legal only if its end was replaced, which shows as a different last term.
+        """
         old = before.state
         if state.term < old.term or (state.term == old.term and old.vote not in (None, state.vote)):
             self._report(
@@ -200,11 +210,14 @@ class Safety:
     def committed(
         self, member: str, commit: int, term: int, log: ShadowLog, configurations: tuple[Configuration, ...]
     ) -> None:
-        """Checks an advance of a member's commit index in `term`. For a leader, `configurations` are those
-        before and after, one of which it used; otherwise they are empty."""
+        """Checks an advance of a member's commit index in `term`.
+
+        For a leader, `configurations` are those before and after the advance, one of which it used. For any
+        other member they are empty.
+        """
         if commit > self.commit:
             stored_by = self._holders(commit, log)
-            if configurations and not any(_is_quorum(stored_by, each) for each in configurations):
+            if configurations and not any(_is_quorum(stored_by, candidate) for candidate in configurations):
                 holders = ", ".join(sorted(stored_by))
                 self._report(
                     member,
@@ -225,8 +238,10 @@ class Safety:
             self.commit = commit
 
     def installed(self, member: str, snapshot: SnapshotMeta, last_index: int, log: ShadowLog) -> None:
-        """A snapshot takes the place of a log that contradicts it or ends before it; `last_index`: where
-        the member's log ends now, without what follows in the same Ready."""
+        """Records that a snapshot replaced a member's log, and checks that no old entries remain after it.
+
+        `last_index` is where the member's log ends now, without the new entries of the same Ready.
+        """
         log.install(snapshot.index, snapshot.term)
         if last_index > snapshot.index:
             self._report(
@@ -249,21 +264,21 @@ class Safety:
         self._states = {index: state for index, state in self._states.items() if index > horizon}
 
     def applied(self, member: str, entries: list[Entry]) -> None:
-        """A member applies committed entries."""
+        """Checks that the entries that a member applies are the ones that were committed."""
         for entry in entries:
-            chosen = self._committed.get(entry.index)
-            if chosen is None:
+            committed = self._committed.get(entry.index)
+            if committed is None:
                 continue
-            if chosen.term != entry.term:
+            if committed.term != entry.term:
                 self._report(
                     member,
                     f"state machine safety: {member} applies, at index {entry.index}, an entry of term"
-                    f" {entry.term}, where one of term {chosen.term} was committed",
+                    f" {entry.term}, where one of term {committed.term} was committed",
                 )
                 return
 
     def state(self, member: str, index: int, fingerprint: str) -> None:
-        """A member's whole state after an index."""
+        """Checks that every member has the same fingerprint of its state after `index`."""
         if self._states.setdefault(index, fingerprint) != fingerprint:
             self._report(
                 member,
@@ -272,23 +287,25 @@ class Safety:
             )
 
     def _replaced(self, member: str, entries: list[Entry], log: ShadowLog) -> None:
+        """Reports a violation if `entries` overwrite or truncate a committed entry in the member's log."""
         new_terms = {entry.index: entry.term for entry in entries}
         for index in range(entries[0].index, log.last + 1):
-            chosen = self._committed.get(index)
-            if chosen is not None and log.term(index) == chosen.term != new_terms.get(index):
+            committed = self._committed.get(index)
+            if committed is not None and log.term(index) == committed.term != new_terms.get(index):
                 self._report(
                     member,
-                    f"no committed entry is lost: {member} gives up entry {index} of term {chosen.term}",
+                    f"no committed entry is lost: {member} gives up entry {index} of term {committed.term}",
                 )
                 return
 
     def _holders(self, index: int, log: ShadowLog) -> dict[str, None]:
+        """Returns the members that have synced the entry which `log` has at `index`."""
         term = log.term(index)
         return {} if term is None else self._durable.get((index, term), {})
 
 
 def _is_quorum(members: dict[str, None], configuration: Configuration) -> bool:
-    """Deliberately independent of quorum.py, which is under test."""
+    """Returns whether `members` are a majority of each half. Does not use quorum.py, which is under test."""
     for half in (configuration.voters, configuration.outgoing):
         if half and len(members.keys() & half) <= len(half) // 2:
             return False

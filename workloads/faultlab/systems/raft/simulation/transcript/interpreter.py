@@ -65,7 +65,7 @@ class Interpreter:
             "settle": self._settle,
             "partition": self._partition,
             "heal": lambda: self._partition(*self._members),
-            "propose": lambda name, *values: self._member(name).core.propose([v.encode() for v in values]),
+            "propose": lambda name, *values: self._member(name).core.propose(list(map(str.encode, values))),
             "read": lambda name: self._member(name).core.read_index(next(self._read_ids)),
             "configure": self._configure,
             "transfer": lambda name, to: self._member(name).core.transfer(to),
@@ -102,13 +102,14 @@ class Interpreter:
         return self._members[name]
 
     def _drain(self) -> None:
+        """Lets every member handle its Readys, prints the output, and puts its messages in flight."""
         for member in self._members.values():
-            for item in member.drain():
-                if isinstance(item, str):
-                    self._output.append(item)
-                elif self._passes(item):
-                    self._output.append(format_message(item))
-                    self._in_flight.append(item)
+            for output in member.drain():
+                if isinstance(output, str):
+                    self._output.append(output)
+                elif self._passes(output):
+                    self._output.append(format_message(output))
+                    self._in_flight.append(output)
 
     def _passes(self, message: Message) -> bool:
         """Returns whether the network carries the message, and prints it as lost otherwise."""
@@ -138,6 +139,7 @@ class Interpreter:
             self._members[name] = Member(config, first, lambda: self._now_ns)
 
     def _timeout(self, name: str) -> None:
+        """Ticks a member until its election timer fires."""
         core = self._member(name).core
         if core.role == "leader":
             raise TranscriptError(f"{name} leads and has no election timer; use `tick`")
@@ -156,6 +158,7 @@ class Interpreter:
         self._now_ns += _number(duration.removesuffix("ms")) * 1_000_000
 
     def _deliver(self, *names: str) -> None:
+        """Delivers the messages in flight among the named members, or among all if none is named."""
         chosen = {self._member(name).name for name in names or self._members}
         due = [message for message in self._in_flight if {message.sender, message.to} <= chosen]
         self._in_flight = [message for message in self._in_flight if message not in due]
@@ -164,6 +167,7 @@ class Interpreter:
             self._drain()
 
     def _settle(self) -> None:
+        """Delivers messages until none is in flight."""
         for _ in range(_MAX_ROUNDS):
             if not self._in_flight:
                 return
@@ -171,6 +175,7 @@ class Interpreter:
         raise TranscriptError(f"messages are still in flight after {_MAX_ROUNDS} rounds")
 
     def _partition(self, *words: str) -> None:
+        """Cuts all links between the groups of members, which are separated by `|`."""
         self._cuts = set(itertools.permutations(self._members, 2))
         for group in map(self._names, " ".join(words).split("|")):
             self._cuts -= set(itertools.permutations(group, 2))

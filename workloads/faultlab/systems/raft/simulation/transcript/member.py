@@ -65,10 +65,12 @@ class Member:
         )
 
     def _restore(self) -> None:
+        """Resets the state machine to the latest snapshot."""
         self._commands = self._snapshot_files[self._snapshot.index].split()
         self._applied = self._snapshot.index, self._snapshot.term
 
     def _persist(self, ready: Ready) -> Iterator[str]:
+        """Stores a Ready's snapshot, hard state and entries, and yields a line if entries were discarded."""
         for chunk in ready.received:
             self._incoming = self._incoming[: chunk.offset] + chunk.data
         if ready.snapshot is not None:
@@ -85,6 +87,7 @@ class Member:
             self.core.persisted(self._log[-1].index, self._log[-1].term)
 
     def _apply(self, ready: Ready) -> Iterator[str]:
+        """Applies a Ready's committed entries and serves its reads, and yields a line for each."""
         for entry in ready.committed:
             self._applied = entry.index, entry.term
             if entry.kind == EntryKind.COMMAND and entry.data:
