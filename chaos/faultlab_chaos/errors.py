@@ -1,4 +1,4 @@
-"""The agent's part of the package's exception tree (its root, `ChaosError`, is in the contract)."""
+"""The agent's exceptions. Their root, `ChaosError`, is defined in the contract."""
 
 from faultlab_chaos.contract.errors import ChaosError, GrudgeError
 
@@ -23,7 +23,7 @@ class NamespaceRefused(ChaosError):
 
 
 class KernelRefused(ChaosError):
-    """The kernel did not take a rule: no nftables, or no capability to use it."""
+    """The kernel rejected a rule, for example because it lacks nftables or the agent lacks a capability."""
 
     def __init__(self, message: str, code: int = 0) -> None:
         super().__init__(message)
@@ -32,12 +32,15 @@ class KernelRefused(ChaosError):
 
 
 class RequestRefused(ChaosError):
-    """A request that is garbage or beyond a bound: answered with 400, and nothing of it was done."""
+    """A request is malformed or exceeds a limit. It gets a 400, and nothing is changed."""
 
 
 class RequestTooLate(ChaosError):
-    """A request that was held up until its sender had given it up: answered with 409, nothing was done."""
+    """A request was delayed until its sender had given up. It gets a 409, and nothing is changed."""
 
 
 class KeyFileError(ChaosError):
-    """No usable key: without one anybody on the network could cut pods, so the agent does not start."""
+    """There is no usable key.
+
+    The agent does not start, because anybody on the network could then cut pods.
+    """

@@ -45,16 +45,19 @@ class HelperProcess(Generic[RequestT, ReplyT]):
         descriptors: Sequence[int] = (),
         environment: Mapping[str, str] | None = None,
     ) -> None:
-        """`name` is the subject of error messages, and `closing_s` the default of `close`. The process
-        inherits the `descriptors`, and gets their numbers as its arguments."""
+        """Starts `python -m module`, which inherits the `descriptors` and gets their numbers as its
+        arguments.
+
+        `name` names the process in error messages, and `closing_s` is the default timeout of `close`.
+        """
         self._name = name
         self._reply_type = reply_type
         self._closing_s = closing_s
         command = [sys.executable, "-m", module, *map(str, descriptors)]
-        self._socket, theirs = socket.socketpair()
-        with theirs:
+        self._socket, child_socket = socket.socketpair()
+        with child_socket:
             self._process = subprocess.Popen(
-                command, stdin=theirs.fileno(), pass_fds=descriptors, env=environment
+                command, stdin=child_socket.fileno(), pass_fds=descriptors, env=environment
             )
         self.pid = self._process.pid
         self._number = 0
@@ -62,7 +65,10 @@ class HelperProcess(Generic[RequestT, ReplyT]):
         self._silent_since: float | None = None
 
     def alive(self) -> bool:
-        """Kills a process that is stopped or stuck, because it holds up the traffic diverted to it."""
+        """Returns whether the process is running and responsive.
+
+        Kills a process that is stopped or stuck, because it blocks the traffic that is diverted to it.
+        """
         if self._process.poll() is not None:
             return False
         stuck = self._silent_since is not None and time.monotonic() - self._silent_since > GIVE_UP_S
@@ -72,7 +78,10 @@ class HelperProcess(Generic[RequestT, ReplyT]):
         return True
 
     def ask(self, request: RequestT, timeout_s: float) -> ReplyT:
-        """Raises KernelRefused without a reply in time. The request may still be carried out."""
+        """Sends a request and returns its reply.
+
+        Raises KernelRefused if no reply comes in time. The request may then still be carried out.
+        """
         self._number += 1
         deadline = time.monotonic() + timeout_s
         try:
@@ -97,7 +106,7 @@ class HelperProcess(Generic[RequestT, ReplyT]):
             raise
 
     def close(self, timeout_s: float | None = None) -> None:
-        """Ends the process, which has this long to deliver the traffic that it holds."""
+        """Ends the process, after giving it `timeout_s` to deliver the traffic that it has queued."""
         self._socket.close()
         with suppress(subprocess.TimeoutExpired):
             self._process.wait(self._closing_s if timeout_s is None else timeout_s)
@@ -105,6 +114,7 @@ class HelperProcess(Generic[RequestT, ReplyT]):
         self._process.wait()
 
     def _receive(self, deadline: float) -> ReplyT:
+        """Reads the next reply. Raises TimeoutError at `deadline`, which is on the monotonic clock."""
         while (end := self._pending.find(b"\n")) < 0:
             self._socket.settimeout(max(deadline - time.monotonic(), 0.001))
             received = self._socket.recv(1 << 18)

@@ -1,4 +1,4 @@
-"""Tells a kernel module that is merely not loaded from one that the kernel was built without.
+"""Distinguishes a kernel module that is merely not loaded from one that the kernel was built without.
 
 Only the first can be repaired with `modprobe` or with a package.
 """

@@ -27,7 +27,11 @@ _DEFAULT_DAEMON_SET: Final = "faultlab-agent"
 _MIN_KEY_LENGTH: Final = 16
 _SHUTDOWN_S: Final = 1.0
 _LEASES_OVER_S: Final = 4.5
-"""The operator's leases last 3 s, and a sweep lets a second pass. With the question, within a pod's grace."""
+"""How long to wait at shutdown for leases to expire.
+
+The operator's leases last 3 s, and the sweep waits one more second. Together with the handover check, this
+fits into a pod's grace period.
+"""
 _OPEN_FILES: Final = 8192
 _USAGE_ERROR: Final = 2
 
@@ -55,8 +59,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     _allow_more_files()
     finder = ContainerFinder(options.runtime_root or [_DEFAULT_RUNTIME_ROOT], protected=host_namespaces())
     try:
-        ending = partial(_heals_at_end, options.at_end, options.daemon_set)
-        asyncio.run(_serve(finder, key, host, port, options.node, ending))
+        heals_at_end = partial(_heals_at_end, options.at_end, options.daemon_set)
+        asyncio.run(_serve(finder, key, host, port, options.node, heals_at_end))
     except OSError as error:
         print(f"faultlab-agent: cannot listen on {options.listen}: {error.strerror}", file=sys.stderr)
         return _USAGE_ERROR
@@ -64,14 +68,17 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _allow_more_files() -> None:
-    """A fault holds a few descriptors for each pod, and some runtimes allow 1,024 unless asked for more."""
+    """Raises the limit of open files. A fault needs a few per pod, and some runtimes allow only 1,024."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft < _OPEN_FILES:
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, _OPEN_FILES), hard))
 
 
 def read_key(path: Path) -> bytes:
-    """The shared key, surrounding white space removed. Raises KeyFileError without a usable one."""
+    """Returns the shared key without surrounding white space.
+
+    Raises KeyFileError if it is unreadable or short.
+    """
     try:
         key = path.read_bytes().strip()
     except OSError as error:
@@ -88,10 +95,10 @@ def read_key(path: Path) -> bytes:
 
 
 class KeyFile:
-    """The key as its file says at each call: what mounts a Secret also writes the Secret's changes there."""
+    """Reads the key from its file at each call, because kubelet updates the file when the Secret changes."""
 
     def __init__(self, path: Path) -> None:
-        """Raises KeyFileError without a usable one."""
+        """Raises KeyFileError if the file has no usable key."""
         self._path = path
         self._last = read_key(path)
 
@@ -103,22 +110,22 @@ class KeyFile:
 
 
 async def _heals_at_end(at_end: str, daemon_set: str) -> bool:
-    """Decides whether to undo active injections now."""
+    """Returns whether to undo the active injections at shutdown, according to `--at-end`."""
     from faultlab_chaos.agent.handover import ApiServer, Handover, check_handover  # See `fast_imports`.
 
-    why = f"--at-end {at_end}"
+    reason = f"--at-end {at_end}"
     if at_end == "ask":
         handover = await check_handover(ApiServer.of_this_pod(daemon_set))
-        why = f"successor of DaemonSet {daemon_set}: {handover.value}"
+        reason = f"successor of DaemonSet {daemon_set}: {handover.value}"
         at_end = "heal" if handover is Handover.NONE else "leave"
         if handover is Handover.UNKNOWN:
-            # Perhaps nobody follows: then the empty tables are still this agent's to remove.
+            # There may be no successor, in which case this agent must still remove the empty tables.
             _log.info(
                 "ending: waiting for leases to expire, then removing the injections that nobody renewed"
             )
             await asyncio.sleep(_LEASES_OVER_S)
     heals = at_end == "heal"
-    _log.info("ending: injections are %s (%s)", "healed" if heals else "left to their leases", why)
+    _log.info("ending: injections are %s (%s)", "healed" if heals else "left to their leases", reason)
     return heals
 
 
@@ -145,8 +152,8 @@ async def _serve(
     try:
         # None opens a socket for each family that the kernel has; `::` would take no IPv4.
         await web.TCPSite(runner, None if host == "::" else host, port).start()
-        shown = f"[{host}]" if ":" in host else host
-        _log.info("agent of node %s listens on %s:%d", node or "(unnamed)", shown, port)
+        display_host = f"[{host}]" if ":" in host else host
+        _log.info("agent of node %s listens on %s:%d", node or "(unnamed)", display_host, port)
         await stop.wait()
     finally:
         await runner.cleanup()
@@ -200,7 +207,10 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def split_listen(listen: str) -> tuple[str, int]:
-    """Host, without the brackets of an IPv6 address, and port. Raises ValueError with the form expected."""
+    """Splits `HOST:PORT` into the host, without IPv6 brackets, and the port.
+
+    Raises ValueError if malformed.
+    """
     host, _, port = listen.rpartition(":")
     if not host or not port.isdecimal():
         raise ValueError(

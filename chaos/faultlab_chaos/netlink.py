@@ -26,7 +26,7 @@ _NUMBER_MASK: Final = 0x3FFF
 _HEADER: Final = struct.Struct("=IHHII")
 _ATTRIBUTE: Final = struct.Struct("=HH")
 _MAX_PART_BYTES: Final = 32_768
-"""The kernel sends a dump in parts of at most this size."""
+"""The kernel sends a dump in chunks of at most this size."""
 
 
 class Message(NamedTuple):
@@ -36,16 +36,18 @@ class Message(NamedTuple):
 
 
 def attribute(number: int, value: bytes | str) -> bytes:
+    """Encodes one netlink attribute, padded to four bytes. A string is terminated with a zero byte."""
     data = value.encode() + b"\0" if isinstance(value, str) else value
     return _ATTRIBUTE.pack(4 + len(data), number) + data + bytes(-len(data) % 4)
 
 
 def nested(number: int, *attributes: bytes) -> bytes:
+    """Encodes an attribute that contains other attributes."""
     return attribute(number | _NESTED, b"".join(attributes))
 
 
 def attributes_of(data: bytes) -> Iterator[tuple[int, bytes]]:
-    """The number and the value of each attribute."""
+    """Yields the number and the value of each attribute in the data."""
     offset = 0
     while offset < len(data):
         length, number = _ATTRIBUTE.unpack_from(data, offset)
@@ -61,39 +63,45 @@ class Netlink:
         self._numbers = itertools.count(1)
 
     def request(self, messages: Sequence[Message]) -> None:
-        """Raises OSError for the first message that the kernel refuses. It answers before `send` returns."""
+        """Sends the messages, and raises OSError for the first one that the kernel refuses.
+
+        The kernel has replied by the time `send` returns, so this never waits.
+        """
         self._send(messages)
-        codes = []
+        codes: list[int] = []
         for _ in messages:
             try:
-                answer = self._socket.recv(4096)
+                reply = self._socket.recv(4096)
             except BlockingIOError:
                 break
-            if _HEADER.unpack_from(answer)[1] == _ERROR:
-                codes.append(-struct.unpack_from("=i", answer, _HEADER.size)[0])
-        if code := next(filter(None, codes), 0 if codes else errno.EPROTO):
-            raise OSError(code, os.strerror(code))
+            if _HEADER.unpack_from(reply)[1] == _ERROR:
+                codes.append(-struct.unpack_from("=i", reply, _HEADER.size)[0])
+        if not codes:
+            raise OSError(errno.EPROTO, os.strerror(errno.EPROTO))
+        for code in codes:
+            if code:  # 0 is an acknowledgement.
+                raise OSError(code, os.strerror(code))
 
     def get(self, kind: int, body: bytes) -> bytes:
-        """Returns the body of the one entry that is asked for. Raises OSError."""
+        """Requests one entry, and returns its body. Raises OSError."""
         self._send([Message(kind, body, 0)])
-        answer = self._socket.recv(_MAX_PART_BYTES)
-        length, answer_kind = _HEADER.unpack_from(answer)[:2]
-        if answer_kind == _ERROR:
-            code = -struct.unpack_from("=i", answer, _HEADER.size)[0]
+        reply = self._socket.recv(_MAX_PART_BYTES)
+        length, reply_kind = _HEADER.unpack_from(reply)[:2]
+        if reply_kind == _ERROR:
+            code = -struct.unpack_from("=i", reply, _HEADER.size)[0]
             raise OSError(code, os.strerror(code))
-        return answer[_HEADER.size : length]
+        return reply[_HEADER.size : length]
 
     def dump(self, kind: int, body: bytes) -> list[bytes]:
         """Returns the body of each entry that the kernel lists. Raises OSError."""
         self._send([Message(kind, body, _DUMP)])
         entries: list[bytes] = []
         while True:
-            part, offset = self._socket.recv(_MAX_PART_BYTES), 0  # Reading one part queues the next.
-            while offset < len(part):
-                length, answer_kind = _HEADER.unpack_from(part, offset)[:2]
-                entry = part[offset + _HEADER.size : offset + length]
-                if answer_kind in (_DONE, _ERROR):
+            chunk, offset = self._socket.recv(_MAX_PART_BYTES), 0  # Reading one chunk queues the next.
+            while offset < len(chunk):
+                length, reply_kind = _HEADER.unpack_from(chunk, offset)[:2]
+                entry = chunk[offset + _HEADER.size : offset + length]
+                if reply_kind in (_DONE, _ERROR):
                     if code := -struct.unpack_from("=i", entry)[0]:
                         raise OSError(code, os.strerror(code))
                     return entries

@@ -1,4 +1,4 @@
-"""Encodes the parts of nftables' rules and transactions. Numbers are from linux/netfilter/nf_tables.h."""
+"""Encodes nftables expressions, messages and transactions. Numbers are from linux/netfilter/nf_tables.h."""
 
 import struct
 from collections.abc import Sequence
@@ -19,10 +19,12 @@ _VERDICT_REGISTER, _ACCEPT = 0, 1
 
 
 def number(kind: int, content: int) -> bytes:
+    """Encodes an attribute with a 32-bit big-endian number."""
     return attribute(kind, content.to_bytes(4))
 
 
 def value(kind: int, data: bytes) -> bytes:
+    """Encodes an attribute with a data value."""
     return nested(kind, attribute(1, data))
 
 
@@ -41,16 +43,17 @@ def load(header: int, offset: int, length: int) -> bytes:
 
 
 def immediate(data: bytes, register: int = REGISTER) -> bytes:
+    """Loads constant bytes into a register."""
     return expression("immediate", number(1, register), value(2, data))
 
 
 def compare(data: bytes, operator: int = EQUAL) -> bytes:
-    """The rule goes on only if the register compares so."""
+    """Continues the rule only if comparing the register with `data` succeeds."""
     return expression("cmp", number(1, REGISTER), number(2, operator), value(3, data))
 
 
 def look_up(set_name: str) -> bytes:
-    """The rule goes on only if the register's value is in the set."""
+    """Continues the rule only if the register's value is in the set."""
     return expression("lookup", attribute(1, set_name), number(2, REGISTER))
 
 
@@ -64,6 +67,6 @@ def message(family: int, kind: int, table: str, *attributes: bytes, flags: int =
 
 
 def transaction(messages: Sequence[Message]) -> list[Message]:
-    """The kernel carries out all of its messages, or none."""
+    """Wraps the messages in a batch, which the kernel applies atomically."""
     body = struct.pack("!BBH", 0, 0, SUBSYSTEM)
     return [Message(_BATCH_BEGIN, body, 0), *messages, Message(_BATCH_END, body, 0)]

@@ -28,7 +28,7 @@ class TcpSocket(NamedTuple):
     family: int
     state: int
     id: bytes
-    """Differs even between two sockets with the same addresses and ports."""
+    """The kernel's id, which differs even between two sockets with the same addresses and ports."""
     own_port: int
     peer_port: int
     own_address: bytes
@@ -37,11 +37,11 @@ class TcpSocket(NamedTuple):
     unsent_bytes: int
     is_transparent: bool
     tcp_info: bytes
-    """May be empty while the connection is being made."""
+    """The raw `tcp_info`, which may be empty while the connection is being made."""
     inode: int = 0
-    """0 until a process has accepted the connection."""
+    """The socket's inode, or 0 until a process has accepted the connection."""
     is_v6_only: bool = False
-    """Known only for listeners."""
+    """Whether IPV6_V6ONLY is set. Known only for listeners."""
 
     @property
     def peer(self) -> IPv4Address | IPv6Address:
@@ -58,14 +58,14 @@ class TcpSocket(NamedTuple):
 
 
 def tcp_sockets(netlink: Netlink, states: Iterable[int], own_port: int = 0) -> Iterator[TcpSocket]:
-    """Yields the sockets in these states; those of all ports if `own_port` is 0."""
+    """Yields the TCP sockets that are in one of these states on `own_port`, or on any port if that is 0."""
     mask, socket_id = sum(1 << state for state in states), _ID.pack(own_port, 0, b"", b"")
     for family in (socket.AF_INET, socket.AF_INET6):
         yield from map(_parse, netlink.dump(_BY_FAMILY, _request(family, socket_id, mask)))
 
 
 def look_again(netlink: Netlink, earlier: TcpSocket) -> TcpSocket | None:
-    """Returns the socket as it is now; None if it is gone."""
+    """Returns the current state of a socket that was listed earlier, or None if it is gone."""
     try:
         return _parse(netlink.get(_BY_FAMILY, _request(earlier.family, earlier.id)))
     except OSError as error:

@@ -1,5 +1,4 @@
-"""Detects the faults that this node supports by running every injector's checks, each in a network that is
-thrown away."""
+"""Detects which faults this node supports, by running every injector's checks in throwaway networks."""
 
 import os
 import platform
@@ -21,27 +20,28 @@ _LOOPBACK_INDEX: Final = 1
 
 
 def detect(version: str) -> Capabilities:
-    """Tries everything; takes under a second on an idle machine, and leaves nothing behind."""
+    """Runs all capability checks. Takes under a second on an idle machine, and leaves nothing behind."""
     checks: dict[str, CapabilityCheck] = {}
     for injector in INJECTORS.values():
         checks |= capability_checks_of(injector)
-    tried = [_try(name, check) for name, check in (checks | _NOT_USED_YET).items()]
-    return Capabilities(version=version, kernel=platform.release(), capabilities=tuple(tried))
+    results = [_try(name, check) for name, check in (checks | _NOT_USED_YET).items()]
+    return Capabilities(version=version, kernel=platform.release(), capabilities=tuple(results))
 
 
 def _try(name: str, check: CapabilityCheck) -> Capability:
-    """Runs the attempt in a thread and a network of its own, which ends with it.
+    """Runs one check in a new thread and a new network namespace, both of which end with the check.
 
-    The message is the purpose if it works, else the reason why not.
+    The result's message is the check's purpose if the check succeeds, and otherwise the reason for the
+    failure.
     """
 
-    def alone() -> None:
+    def attempt_in_new_network() -> None:
         leave_for_new_network()
         check.attempt()
 
     try:
         with ThreadPoolExecutor(1) as thread:
-            thread.submit(alone).result()
+            thread.submit(attempt_in_new_network).result()
     except NetlinkError as error:
         reason = f"not in this kernel ({os.strerror(error.code)})"
     except (ChaosError, OSError) as error:
@@ -54,6 +54,8 @@ def _try(name: str, check: CapabilityCheck) -> Capability:
 
 
 def _qdisc(kind: str, **parameters: object) -> Callable[[], None]:
+    """Returns a function that tries to add a queueing discipline of this kind to the loopback interface."""
+
     def attempt() -> None:
         with IPRoute() as route:
             route.tc("add", kind, _LOOPBACK_INDEX, handle="1:", **parameters)

@@ -1,7 +1,7 @@
 """Maps a process to its container and pod by its cgroup names.
 
-What kubelet and the runtimes call them (`ID`: 64 hex digits; `UID` with `_` for `-` under systemd, where a
-dash separates a slice from its parent):
+Kubelet and the runtimes use the names below. `ID` has 64 hex digits. `UID` has `_` for `-` under systemd,
+where a dash separates a slice from its parent.
 
 | | cgroup driver systemd | cgroup driver cgroupfs |
 |---|---|---|
@@ -11,11 +11,12 @@ dash separates a slice from its parent):
 | Docker (cri-dockerd) | `docker-ID.scope` | `ID` |
 | CRI-O's monitor of a container | `crio-conmon-ID.scope` | `crio-conmon-ID` |
 
-The monitor (conmon) is no part of the container: it is in the node's own network. It runs beside the
+The monitor (conmon) does not belong to the container: it is in the node's own network. It runs beside the
 container in the pod's cgroup or in `system.slice`, depending on CRI-O's configuration.
 
-With cgroup v1 a process has a path for each controller, with v2 one; in a cgroup namespace it begins with
-`..`. Where kubelet has the driver systemd and the runtime cgroupfs, one name has it all: `SLICE:PREFIX:ID`.
+With cgroup v1 a process has a path for each controller, and with v2 a single path. In a cgroup namespace the
+path begins with `..`. If kubelet uses the systemd driver and the runtime uses cgroupfs, a single name
+contains both the pod and the container: `SLICE:PREFIX:ID`.
 """
 
 import re
@@ -33,20 +34,23 @@ class Membership(NamedTuple):
     """The container and pod of a process."""
 
     pod: str
-    """The pod's uid; empty: none, or a runtime's own names."""
+    """The pod's uid. Empty if the process is in no pod, or if the runtime names its cgroups differently."""
     containers: tuple[str, ...]
-    """Ids, the outermost first: a kind node is a container itself, and some pods run containers."""
+    """The container ids, outermost first: a kind node is a container itself, and some pods run containers."""
 
 
 def membership(cgroups: str) -> Membership | None:
-    """Parses the text of `/proc/PID/cgroup`; None for monitors and for processes of no pod and container."""
+    """Parses the text of `/proc/PID/cgroup`.
+
+    Returns None for conmon, and for a process in no pod or container.
+    """
     pod, containers = "", dict[str, None]()
     for line in cgroups.splitlines():
         for name in _SEPARATOR.split(line.split(":", 2)[-1]):
-            if found := _CONTAINER.fullmatch(name):
-                if _MONITOR in (found["runtime"] or ""):
+            if match := _CONTAINER.fullmatch(name):
+                if _MONITOR in (match["runtime"] or ""):
                     return None
-                containers[found["id"]] = None
-            elif found := _POD.fullmatch(name):
-                pod = found["uid"].replace("_", "-")
+                containers[match["id"]] = None
+            elif match := _POD.fullmatch(name):
+                pod = match["uid"].replace("_", "-")
     return Membership(pod, tuple(containers)) if pod or containers else None

@@ -1,9 +1,9 @@
 """Finds a process in a pod's network namespace: through the runtime's state file, else through cgroups.
 
-runc under containerd keeps `ROOT/ID/state.json` with the pid of the container's first process (and its start
-time, so that a pid that was given away since is noticed). Where there is none, as with CRI-O, Docker and
-crun, the names of cgroups tell. A container that is just being restarted has no process; the pod's sandbox
-has one all the time under most runtimes, in the same network and under the pod's cgroup.
+runc under containerd keeps `ROOT/ID/state.json` with the pid of the container's first process, and with its
+start time, which reveals a reused pid. Without such a file, as with CRI-O, Docker and crun, the cgroup names
+identify the container. A container that is being restarted has no process. Under most runtimes the pod's
+sandbox always has one, in the same network and under the pod's cgroup.
 """
 
 import itertools
@@ -22,7 +22,7 @@ from faultlab_chaos.contract.wire import PodRef
 from faultlab_chaos.errors import ContainerNotFound, NamespaceRefused
 
 MAX_CONTAINERS: Final = 1024
-"""More than a node runs (kubelet's default is 110 pods); a listing ends there."""
+"""The maximum length of a listing of containers. No node runs this many (kubelet's default is 110 pods)."""
 _IDENTIFIER: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,127}")
 _START_TIME_FIELD: Final = 22
 _NAME_LABELS: Final = ("sandbox-namespace", "sandbox-name", "container-name")
@@ -55,9 +55,10 @@ class _LabelledState(msgspec.Struct):
 
 
 class ContainerFinder:
-    """Knows where runtimes keep their state. Reads files only; safe from any thread.
+    """Finds the processes of containers on this node. Only reads files, and is safe to use from any thread.
 
-    `find` refuses containers in the `protected` network namespaces (inodes), for all kinds of faults.
+    `roots` are the runtimes' state directories. `find` refuses containers in the `protected` network
+    namespaces (given as inodes), for all kinds of faults.
     """
 
     def __init__(
@@ -67,20 +68,20 @@ class ContainerFinder:
         self._roots = tuple(roots)
         self._proc = proc
         self._by_id: dict[str, Container] = {}
-        """Found by cgroup before: saves scanning all processes."""
+        """Caches the containers that were found by cgroup, to avoid scanning all processes again."""
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
-        """Each pod -> its container, or why there is none. Ids may be with or without `SCHEME://`."""
+        """Returns each pod's container, or an error that says why it has none. Ids may omit `SCHEME://`."""
         found: dict[PodRef, Container | ContainerNotFound] = {}
         missing: list[PodRef] = []
         for pod in set(pods):
-            bare = bare_id(pod.container_id)
-            if not _IDENTIFIER.fullmatch(bare):
+            container_id = bare_id(pod.container_id)
+            if not _IDENTIFIER.fullmatch(container_id):
                 found[pod] = ContainerNotFound(
                     f"container id {pod.container_id!r} is invalid: expected SCHEME://ID as in pod status"
                 )
                 continue
-            container = self._by_state(bare) or self._known(bare)
+            container = self._by_state(container_id) or self._known(container_id)
             if container is not None:
                 found[pod] = container
             else:
@@ -89,11 +90,12 @@ class ContainerFinder:
         for pod in missing:
             found[pod] = by_cgroup.get(pod) or self._by_pod_uid(pod.uid) or self._not_found(pod.container_id)
         return {
-            pod: self._unless_protected(each) if isinstance(each, Container) else each
-            for pod, each in found.items()
+            pod: self._unless_protected(result) if isinstance(result, Container) else result
+            for pod, result in found.items()
         }
 
     def _unless_protected(self, container: Container) -> Container | ContainerNotFound:
+        """Returns the container, or an error if it is in a protected network namespace."""
         with suppress(OSError):  # It has just ended, which its injector will notice.
             if (self._proc / str(container.pid) / "ns" / "net").stat().st_ino in self._protected:
                 return ContainerNotFound(
@@ -103,7 +105,7 @@ class ContainerFinder:
         return container
 
     def running(self) -> Iterator[Container]:
-        """Every container that has a live process, `MAX_CONTAINERS` at most."""
+        """Yields every container that has a live process, up to `MAX_CONTAINERS`."""
         listed: set[str] = set()
         for root in self._roots:
             try:
@@ -117,11 +119,11 @@ class ContainerFinder:
                 if container is not None:
                     listed.add(name)
                     yield container
-        others = (each for each in self._by_any_cgroup() if each.container_id not in listed)
+        others = (other for other in self._by_any_cgroup() if other.container_id not in listed)
         yield from itertools.islice(others, MAX_CONTAINERS - len(listed))
 
     def listed(self) -> set[str]:
-        """The ids that have a state directory. A runtime makes it before it starts the container."""
+        """Returns the container ids that have a state directory, which a runtime makes before the start."""
         ids: set[str] = set()
         for root in self._roots:
             with suppress(OSError):
@@ -129,18 +131,22 @@ class ContainerFinder:
         return ids
 
     def name_of(self, container_id: str) -> str | None:
-        """`NAMESPACE/POD/CONTAINER`, which a container shares with its successors.
+        """Returns the name `NAMESPACE/POD/CONTAINER`, which stays the same when the container is restarted.
 
-        Empty if its state does not say, as for a sandbox; None if it has no state file.
+        Returns an empty string if the state file has no such name, as for a sandbox, and None if there is no
+        state file.
         """
         labels = self._labels(bare_id(container_id))
         if labels is None:
             return None
-        parts = [labels.get(f"io.kubernetes.cri.{key}", "") for key in _NAME_LABELS]
-        return "/".join(parts) if all(parts) else ""
+        names = [labels.get(f"io.kubernetes.cri.{key}", "") for key in _NAME_LABELS]
+        return "/".join(names) if all(names) else ""
 
     def _labels(self, bare: str) -> dict[str, str] | None:
-        for root in self._roots if _IDENTIFIER.fullmatch(bare) else ():
+        """Returns the runtime's annotations of a container, or None if it has no readable state file."""
+        if not _IDENTIFIER.fullmatch(bare):
+            return None
+        for root in self._roots:
             try:
                 state = msgspec.json.decode((root / bare / "state.json").read_bytes(), type=_LabelledState)
             except (OSError, msgspec.DecodeError):
@@ -149,12 +155,18 @@ class ContainerFinder:
         return None
 
     def by_id(self, bare: str) -> Container | None:
-        """Like `find` for one of `listed`, without the slow search through cgroups."""
+        """Returns the running container with an id from `list_ids`, or None if it has ended or is protected.
+
+        Unlike `find`, this reads only state files, and skips the slow search through cgroups.
+        """
         container = self._by_state(bare)
         return container if container and self._unless_protected(container) is container else None
 
     def open(self, container: Container) -> NetworkNamespace:
-        """Its network namespace. Raises ContainerNotFound if it ended, NamespaceRefused if forbidden."""
+        """Opens the container's network namespace.
+
+        Raises ContainerNotFound if the container has ended, and NamespaceRefused if access is denied.
+        """
         gone = ContainerNotFound(f"container {container.container_id} has just ended (pid {container.pid})")
         try:
             namespace = NetworkNamespace(self._proc / str(container.pid) / "ns" / "net")
@@ -168,13 +180,14 @@ class ContainerFinder:
         return namespace
 
     def open_inode(self, inode: int) -> NetworkNamespace | None:
-        """The namespace with this inode, if a process is in it or the runtime keeps it.
+        """Opens the network namespace with this inode. Returns None if no process or runtime file refers to
+        it.
 
-        For a pod whose container was restarted: the pod's namespace outlives it, held by its sandbox or, as
-        by CRI-O, which has no process there, by a file.
+        A pod's namespace outlives a restarted container. The pod's sandbox keeps it alive or, under CRI-O,
+        which has no process there, a file does.
         """
-        inside = (self._proc / str(pid) / "ns" / "net" for pid in self._pids())
-        for path in itertools.chain(inside, self._kept()):
+        process_paths = (self._proc / str(pid) / "ns" / "net" for pid in self._pids())
+        for path in itertools.chain(process_paths, self._kept()):
             try:
                 if path.stat().st_ino != inode:
                     continue
@@ -187,74 +200,83 @@ class ContainerFinder:
         return None
 
     def _kept(self) -> Iterator[Path]:
-        """Namespaces that the node's runtime has bound to files, as its PID 1 sees them."""
+        """Yields the files to which the node's runtime has bound network namespaces, as PID 1 sees them."""
         with suppress(OSError):
             yield from (self._proc / "1" / "root" / "run" / "netns").iterdir()
 
     def _by_state(self, bare: str) -> Container | None:
+        """Returns the container that the runtime's state file describes, or None if its process is not
+        running.
+        """
         for root in self._roots:
             try:
                 state = msgspec.json.decode((root / bare / "state.json").read_bytes(), type=_State)
             except (OSError, msgspec.DecodeError):
                 continue  # Not here, or being written: the runtime renames a whole file into place.
-            started = self._start_ticks(state.init_process_pid)
-            if started is not None and state.init_process_start in (0, started):
-                return Container(bare, state.init_process_pid, started)
+            start_ticks = self._start_ticks(state.init_process_pid)
+            if start_ticks is not None and state.init_process_start in (0, start_ticks):
+                return Container(bare, state.init_process_pid, start_ticks)
         return None
 
     def _by_pod_uid(self, uid: str) -> Container | None:
-        """Any running container of the pod, for a node on which no cgroup leads to its sandbox."""
-        for bare in sorted(self.listed())[:MAX_CONTAINERS] if uid else ():
-            if (self._labels(bare) or {}).get(_UID_LABEL) == uid and (container := self._by_state(bare)):
+        """Returns any running container of the pod, for nodes where no cgroup leads to the pod's sandbox."""
+        if not uid:
+            return None
+        for container_id in sorted(self.listed())[:MAX_CONTAINERS]:
+            labels = self._labels(container_id) or {}
+            if labels.get(_UID_LABEL) == uid and (container := self._by_state(container_id)):
                 return container
         return None
 
     def _known(self, bare: str) -> Container | None:
+        """Returns a container that an earlier cgroup scan found, or None if there is none or it has ended."""
         container = self._by_id.get(bare)
         if container is None or self._start_ticks(container.pid) != container.start_ticks:
             return None
         return container
 
     def _by_cgroup(self, wanted: Collection[PodRef]) -> dict[PodRef, Container]:
-        """The first process of each container, else of its pod: one scan of /proc for all of them.
+        """Finds the oldest process of each container, or else of its pod, in a single scan of /proc.
 
-        One in the node's own network comes last: what a runtime keeps beside containers in a pod's cgroup.
+        A process in the node's own network is the last choice: it is a helper that the runtime keeps in the
+        pod's cgroup.
         """
+        # The process with the lowest rank wins.
         best: dict[PodRef, tuple[tuple[bool, bool, int, int], Container]] = {}
-        for pid, started, member in self._members() if wanted else ():
+        for pid, start_ticks, member in self._members() if wanted else ():
             for pod in wanted:
-                bare = bare_id(pod.container_id)
-                own = bare in member.containers
-                if own or (pod.uid and pod.uid == member.pod):
-                    order = (self._in_node_network(pid), not own, started, pid)
-                    if pod not in best or order < best[pod][0]:
-                        best[pod] = order, Container(bare, pid, started)
+                container_id = bare_id(pod.container_id)
+                is_in_container = container_id in member.containers
+                if is_in_container or (pod.uid and pod.uid == member.pod):
+                    rank = (self._in_node_network(pid), not is_in_container, start_ticks, pid)
+                    if pod not in best or rank < best[pod][0]:
+                        best[pod] = rank, Container(container_id, pid, start_ticks)
         if len(self._by_id) > MAX_CONTAINERS:
             self._by_id.clear()
-        for (in_node_network, of_its_pod, *_), container in best.values():
-            if not (in_node_network or of_its_pod):  # Else the container itself may be about to start.
+        for (in_node_network, is_only_in_pod, *_), container in best.values():
+            if not (in_node_network or is_only_in_pod):  # Else the container itself may be about to start.
                 self._by_id[container.container_id] = container
         return {pod: container for pod, (_, container) in best.items()}
 
     def _by_any_cgroup(self) -> Iterator[Container]:
-        """Every container listed in cgroups, as `_by_cgroup` finds it."""
+        """Returns every container that cgroups name, choosing its process as `_find_by_cgroup` does."""
         best: dict[str, tuple[bool, int, int]] = {}
-        for pid, started, member in self._members():
-            for bare in member.containers[-1:]:
-                order = (self._in_node_network(pid), started, pid)
-                best[bare] = min(order, best.get(bare, order))
-        return (Container(bare, pid, started) for bare, (_, started, pid) in best.items())
+        for pid, start_ticks, member in self._members():
+            for container_id in member.containers[-1:]:  # Only the innermost container, if there is any.
+                rank = (self._in_node_network(pid), start_ticks, pid)
+                best[container_id] = min(rank, best.get(container_id, rank))
+        return (Container(container_id, pid, ticks) for container_id, (_, ticks, pid) in best.items())
 
     def _members(self) -> Iterator[tuple[int, int, Membership]]:
-        """Every process that belongs to a container or a pod: pid and start time."""
+        """Yields the pid, start time in ticks, and membership of every process in a container or a pod."""
         for pid in self._pids():
             try:
                 member = membership((self._proc / str(pid) / "cgroup").read_text())
             except OSError:
                 continue
-            started = None if member is None else self._start_ticks(pid)
-            if member is not None and started is not None:
-                yield pid, started, member
+            start_ticks = None if member is None else self._start_ticks(pid)
+            if member is not None and start_ticks is not None:
+                yield pid, start_ticks, member
 
     def _in_node_network(self, pid: int) -> bool:
         try:
@@ -268,7 +290,10 @@ class ContainerFinder:
                 yield int(path.name)
 
     def _start_ticks(self, pid: int) -> int | None:
-        """None: there is no such process, or it is a zombie, whose namespaces are gone."""
+        """Returns when a process started, in clock ticks since boot.
+
+        Returns None if there is no such process, or if it is a zombie, whose namespaces are gone.
+        """
         try:
             stat = (self._proc / str(pid) / "stat").read_text()
         except OSError:
@@ -285,5 +310,5 @@ class ContainerFinder:
 
 
 def bare_id(container_id: str) -> str:
-    """`containerd://ID` -> `ID`."""
+    """Returns a container id without its scheme: `ID` for `containerd://ID`."""
     return container_id.rpartition("://")[2]

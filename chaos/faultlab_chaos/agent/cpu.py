@@ -13,7 +13,10 @@ _TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 
 
 def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc")) -> CpuCounters:
-    """A pod's processes are those in its network namespace, whichever container they belong to."""
+    """Reads the CPU counters of the machine, the agent and the requested pods.
+
+    A pod's processes are those in its network namespace, whichever container they belong to.
+    """
     pod_of_network: dict[int, str] = {}
     for pod, container in finder.find(request.pods).items():
         if isinstance(container, Container):
@@ -21,10 +24,10 @@ def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc
                 pod_of_network[_network(proc, container.pid)] = pod.name
     pods_s = dict.fromkeys(pod_of_network.values(), 0.0)
     pids: dict[str, list[int]] = {pod_name: [] for pod_name in pods_s}
-    agent_s, of_agent = 0.0, tree_of(os.getpid())
+    agent_s, agent_pids = 0.0, tree_of(os.getpid())
     for pid in (int(name) for name in os.listdir(proc) if name.isdigit()):
         with suppress(OSError):  # It has just ended.
-            if pid in of_agent:
+            if pid in agent_pids:
                 agent_s += _used_s(proc, pid)
             elif (pod_name := pod_of_network.get(_network(proc, pid))) is not None:
                 pods_s[pod_name] += _used_s(proc, pid)
@@ -50,13 +53,16 @@ def _network(proc: Path, pid: int) -> int:
 
 
 def _used_s(proc: Path, pid: int) -> float:
-    """With the children that it has reaped, so that a server which forks for each request counts whole."""
+    """Returns the CPU time of a process and its reaped children, so that a forking server counts in full."""
     fields = (proc / str(pid) / "stat").read_bytes().rpartition(b")")[2].split()
     return sum(map(int, fields[11:15])) / _TICKS_PER_S
 
 
 def _run_queue(proc: Path, pids: list[int]) -> RunQueue:
-    """Sums over all threads of the processes. A kernel without CONFIG_SCHED_INFO gives zeros."""
+    """Sums the scheduler's statistics over all threads of the processes.
+
+    They are 0 without CONFIG_SCHED_INFO.
+    """
     waited_ns = timeslices = 0
     for pid in pids:
         with suppress(OSError):  # The process has just ended.
@@ -69,8 +75,9 @@ def _run_queue(proc: Path, pids: list[int]) -> RunQueue:
 
 
 def _waiting_s(proc: Path) -> float | None:
+    """Returns the total time in which some process waited for a CPU, or None without `/proc/pressure`."""
     try:
-        some = (proc / "pressure/cpu").read_text().splitlines()[0]
+        some_line = (proc / "pressure/cpu").read_text().splitlines()[0]
     except OSError:
         return None
-    return int(some.rpartition("total=")[2]) / 1e6
+    return int(some_line.rpartition("total=")[2]) / 1e6

@@ -22,8 +22,11 @@ import msgspec
 _log = logging.getLogger(__name__)
 
 ASK_WITHIN_S: Final = 4.0
-"""Timeout of the whole check, on a node that may be busy terminating many pods. The lease in the kernel runs
-meanwhile, and so does the pod's grace, of which this is less than a half."""
+"""The timeout of the whole check, on a node that may be busy terminating many pods.
+
+Meanwhile the leases in the kernel keep running out, and so does the pod's grace period, which is more than
+twice as long.
+"""
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _METADATA_ALONE: Final = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1, application/json"
 _FORBIDDEN: Final = 403
@@ -36,9 +39,10 @@ class Handover(enum.Enum):
 
     EXPECTED = "comes"
     NONE = "none"
-    """The DaemonSet or its namespace is gone or going, or this account's rights are: it is uninstalled."""
+    """The lab is being uninstalled: the DaemonSet, its namespace or this account's rights are gone or going.
+    """
     UNKNOWN = "unknown"
-    """No answer, or one that says nothing."""
+    """The API server did not respond, or its response was inconclusive."""
 
 
 class _Metadata(msgspec.Struct, rename="camel"):
@@ -51,7 +55,7 @@ class _Object(msgspec.Struct):
 
 @dataclass(frozen=True)
 class ApiServer:
-    """The API server as a pod sees it, and this pod's account there."""
+    """The API server's address as a pod sees it, with the pod's namespace, DaemonSet and service account."""
 
     url: str
     namespace: str
@@ -62,17 +66,22 @@ class ApiServer:
     def of_this_pod(
         cls, daemon_set: str, environment: Mapping[str, str] | None = None, account: Path = ACCOUNT
     ) -> "ApiServer":
-        """Reads the environment variables that kubelet sets. Outside a pod it has no address and never
-        answers."""
-        known = os.environ if environment is None else environment
-        host, port = known.get("KUBERNETES_SERVICE_HOST", ""), known.get("KUBERNETES_SERVICE_PORT", "443")
-        namespace = known.get("POD_NAMESPACE", "") or _text(account / "namespace")
+        """Reads the environment variables that kubelet sets. Outside a pod, the result's `url` is empty."""
+        variables = os.environ if environment is None else environment
+        host, port = (
+            variables.get("KUBERNETES_SERVICE_HOST", ""),
+            variables.get("KUBERNETES_SERVICE_PORT", "443"),
+        )
+        namespace = variables.get("POD_NAMESPACE", "") or _text(account / "namespace")
         bracketed = f"[{host}]" if ":" in host else host
         return cls(f"https://{bracketed}:{port}" if host else "", namespace, daemon_set, account)
 
 
 async def check_handover(api: ApiServer, within_s: float = ASK_WITHIN_S) -> Handover:
-    """Asks once, for the DaemonSet and for its namespace at the same time. Never raises."""
+    """Returns whether another agent will take over, after reading the DaemonSet and its namespace once.
+
+    Never raises: any failure gives `UNKNOWN`.
+    """
     if not api.url or not api.namespace:
         _log.warning("not in a pod (no KUBERNETES_SERVICE_HOST or no namespace): no API server to ask")
         return Handover.UNKNOWN
@@ -80,29 +89,32 @@ async def check_handover(api: ApiServer, within_s: float = ASK_WITHIN_S) -> Hand
     try:
         async with asyncio.timeout(within_s), _session(api) as session:
             # A terminating namespace loses its pods first, while its DaemonSets are still intact.
-            asked = [_ask(session, daemon_set), _ask(session, f"/api/v1/namespaces/{api.namespace}")]
-            own, namespace = await asyncio.gather(*asked)
+            requests = [_ask(session, daemon_set), _ask(session, f"/api/v1/namespaces/{api.namespace}")]
+            daemon_set_response, namespace_response = await asyncio.gather(*requests)
     except (TimeoutError, OSError, aiohttp.ClientError) as error:
         _log.warning("the API server at %s does not answer: %s", api.url, str(error) or type(error).__name__)
         return Handover.UNKNOWN
-    return _judge(own, namespace)
+    return _judge(daemon_set_response, namespace_response)
 
 
 def _judge(daemon_set: tuple[int, bytes], namespace: tuple[int, bytes]) -> Handover:
-    """A namespace that cannot be read is assumed to exist: the DaemonSet alone decides.
+    """Decides whether an agent will follow, from the (status, body) responses for the DaemonSet and
+    namespace.
 
-    401 says nothing: a token ends with its account, but also with its pod, when that is deleted by force.
+    A namespace that cannot be read is assumed to exist, so the DaemonSet alone decides. A 401 is
+    inconclusive: a token becomes invalid with its account, but also when its pod is deleted by force.
     """
-    status, answer = daemon_set
-    if status in (_FORBIDDEN, _GONE) or _ending(answer):
+    status, body = daemon_set
+    if status in (_FORBIDDEN, _GONE) or _ending(body):
         return Handover.NONE
-    namespace_status, namespace_answer = namespace
-    if namespace_status == _GONE or (namespace_status == _OK and _ending(namespace_answer)):
+    namespace_status, namespace_body = namespace
+    if namespace_status == _GONE or (namespace_status == _OK and _ending(namespace_body)):
         return Handover.NONE
     return Handover.EXPECTED if status == _OK else Handover.UNKNOWN
 
 
 def _ending(answer: bytes) -> bool:
+    """Returns whether the Kubernetes object in a response body has a deletion timestamp."""
     with suppress(msgspec.MsgspecError):
         return msgspec.json.decode(answer, type=_Object).metadata.deletion_timestamp is not None
     return False
@@ -114,13 +126,13 @@ async def _ask(session: aiohttp.ClientSession, path: str) -> tuple[int, bytes]:
 
 
 def _session(api: ApiServer) -> aiohttp.ClientSession:
-    """Raises OSError without a readable certificate. Without a token the answer is 401."""
+    """Opens a session with the pod's token. Raises OSError if the cluster's CA certificate is unreadable."""
     headers = {"Authorization": f"Bearer {_text(api.account / 'token')}", "Accept": _METADATA_ALONE}
     options: dict[str, Any] = {"base_url": api.url, "headers": headers}
     if api.url.startswith("https:"):
-        trusted = ssl.create_default_context(cafile=str(api.account / "ca.crt"))
-        trusted.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 rejects older EKS and MicroK8s CAs.
-        options["connector"] = aiohttp.TCPConnector(ssl=trusted)
+        tls_context = ssl.create_default_context(cafile=str(api.account / "ca.crt"))
+        tls_context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 rejects older EKS and MicroK8s CAs.
+        options["connector"] = aiohttp.TCPConnector(ssl=tls_context)
     return aiohttp.ClientSession(**options)
 
 

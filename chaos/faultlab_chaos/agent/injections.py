@@ -1,6 +1,6 @@
 """Reconciles the injections that owners request, each type through its injector.
 
-Whatever an owner does not want any more is undone; what it wants is made or has its lease renewed.
+An injection that its owner no longer requests is undone. A requested one is applied, or its lease is renewed.
 
 All methods block: call them from one thread, not the event loop's.
 """
@@ -13,6 +13,7 @@ from faultlab_chaos.contract.wire import (
     Counters,
     InjectionsStatus,
     InjectionState,
+    Leftover,
     Leftovers,
     WantedInjections,
 )
@@ -22,16 +23,17 @@ from faultlab_chaos.injectors.contract import CountsPackets, FindsLeftovers, Kee
 
 
 class InjectionKeeper:
-    """The injections of one node."""
+    """Manages the injections of one node, and passes each to the injector for its type."""
 
     def __init__(self, finder: ContainerFinder) -> None:
         self._injectors = {kind: injector(finder) for kind, injector in INJECTORS.items()}
 
     def put(self, wanted: WantedInjections) -> InjectionsStatus:
-        """Makes this owner's injections exactly these.
+        """Applies or renews the requested injections, and undoes all others of the same owner.
 
-        Raises RequestRefused, or RequestTooLate after `valid_until_ms`, having done nothing. What cannot be
-        applied (a pod that is gone, a kernel that refuses) is reported in its state; the rest is done.
+        Raises RequestRefused, or RequestTooLate after `valid_until_ms`, before changing anything. An
+        injection that cannot be applied (its pod is gone, or the kernel refuses) is reported in its state,
+        and the others are still applied.
         """
         check_wanted(wanted)
         for injection in wanted.injections:
@@ -41,26 +43,35 @@ class InjectionKeeper:
             raise RequestTooLate(f"{late_ms} ms too late: {wanted.owner} must send its injections again")
         states: list[InjectionState] = []
         for kind, injector in self._injectors.items():
-            injections = [each for each in wanted.injections if type(each) is kind]
+            injections = [injection for injection in wanted.injections if type(injection) is kind]
             states += injector.apply(wanted.owner, injections)
         return InjectionsStatus(tuple(states), _clock_ms())
 
     def read(self) -> InjectionsStatus:
         """Returns the active injections of all owners."""
-        states = [state for injector in self._injectors.values() for state in active_injections(injector)]
-        keeping = [each for each in self._injectors.values() if isinstance(each, KeepsResults)]
-        ended = [state for injector in keeping for state in injector.ended()]
+        states: list[InjectionState] = []
+        for injector in self._injectors.values():
+            states += active_injections(injector)
+        ended: list[InjectionState] = []
+        for injector in self._injectors.values():
+            if isinstance(injector, KeepsResults):
+                ended += injector.ended()
         return InjectionsStatus(tuple(states), _clock_ms(), tuple(ended))
 
     def leftovers(self) -> Leftovers:
         """Returns the traces of ended faults that the injectors find on the node."""
-        searching = [each for each in self._injectors.values() if isinstance(each, FindsLeftovers)]
-        return Leftovers(tuple(found for injector in searching for found in injector.leftovers()))
+        leftovers: list[Leftover] = []
+        for injector in self._injectors.values():
+            if isinstance(injector, FindsLeftovers):
+                leftovers += injector.leftovers()
+        return Leftovers(tuple(leftovers))
 
     def counters(self, injection_id: str) -> Counters:
         """Returns an injection's packet counters, which are empty if it has none."""
-        counting = (each for each in self._injectors.values() if isinstance(each, CountsPackets))
-        return next(filter(None, (each.counters(injection_id) for each in counting)), Counters())
+        for injector in self._injectors.values():
+            if isinstance(injector, CountsPackets) and (counters := injector.counters(injection_id)):
+                return counters
+        return Counters()
 
     def tidy(self) -> None:
         """Runs the injectors' cleanup. Call it first, and then periodically."""
@@ -73,7 +84,7 @@ class InjectionKeeper:
             injector.undo()
 
     def close(self) -> None:
-        """Waits for what is still being closed; nothing may be called afterwards."""
+        """Closes all injectors and waits for their cleanup. No method may be called afterwards."""
         for injector in self._injectors.values():
             injector.close()
 

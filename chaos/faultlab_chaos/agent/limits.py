@@ -1,7 +1,7 @@
-"""The agent's general limits and the request checks for them; each injector has its own too.
+"""The agent's general limits, and the checks that enforce them. Each injector also has limits of its own.
 
-Beyond a bound a request is refused whole (400), so that nothing is half done; the number of probe sockets
-is the exception, where each socket is refused by itself.
+A request that exceeds a limit is refused as a whole (400), so that nothing is half done. The exception is the
+number of probe sockets: each socket beyond that limit is refused by itself.
 """
 
 from collections.abc import Iterable
@@ -17,7 +17,7 @@ from faultlab_chaos.contract.wire import (
 from faultlab_chaos.errors import RequestRefused
 
 MAX_BODY_BYTES: Final = 8 << 20
-"""Each of 250 pods may have the addresses of all others, in two families: 2.5 MB."""
+"""Enough for 250 pods that each list the addresses of all others in two families, which takes 2.5 MB."""
 MAX_INJECTIONS_PER_OWNER: Final = 64
 MAX_NAME_LENGTH: Final = 512
 MIN_LEASE_MS: Final = 500
@@ -33,12 +33,12 @@ _MAX_PORT: Final = 65_535
 
 
 def check_wanted(wanted: WantedInjections) -> None:
-    """Raises RequestRefused for what no injection can be made of."""
+    """Raises RequestRefused for an invalid owner, too many injections, or an invalid id or lease."""
     _name("owner", wanted.owner)
     check_count("injections", len(wanted.injections), MAX_INJECTIONS_PER_OWNER)
     ids = [injection.id for injection in wanted.injections]
-    for twice in {name for name in ids if ids.count(name) > 1}:
-        raise RequestRefused(f"injection {twice!r} is listed twice: give each id once")
+    for duplicate_id in {name for name in ids if ids.count(name) > 1}:
+        raise RequestRefused(f"injection {duplicate_id!r} is listed twice: give each id once")
     for injection in wanted.injections:
         _name("injection id", injection.id)
         if not MIN_LEASE_MS <= injection.lease_ms <= MAX_LEASE_MS:
@@ -49,12 +49,14 @@ def check_wanted(wanted: WantedInjections) -> None:
 
 
 def check_open(request: OpenProbes) -> None:
+    """Raises RequestRefused if a request to open probe sockets exceeds a limit."""
     check_count("pods", len(request.pods), MAX_PROBE_PODS)
     for pod in request.pods:
         check_pod(pod)
 
 
 def check_send(request: SendProbes) -> None:
+    """Raises RequestRefused if a request to send probes exceeds a limit, or has an invalid port or nonce."""
     check_count("datagrams", len(request.datagrams), MAX_DATAGRAMS)
     for datagram in request.datagrams:
         check_pod(datagram.source)
@@ -64,6 +66,7 @@ def check_send(request: SendProbes) -> None:
 
 
 def check_collect(request: CollectProbes) -> None:
+    """Raises RequestRefused if a request to collect probes exceeds a limit, or has an invalid nonce."""
     check_count("socketIds", len(request.socket_ids), MAX_PROBE_SOCKETS)
     check_count("expected", len(request.expected), MAX_DATAGRAMS)
     _nonces(request.expected)
@@ -78,10 +81,10 @@ def _nonces(nonces: Iterable[str]) -> None:
 
 
 def check_pod(pod: PodRef) -> None:
-    """Raises RequestRefused for a name that no pod has."""
-    for part in (pod.namespace, pod.name, pod.container_id):
-        if len(part) > MAX_NAME_LENGTH:
-            raise RequestRefused(f"a pod has a name of {len(part)} characters: at most {MAX_NAME_LENGTH}")
+    """Raises RequestRefused if the pod's namespace, name or container id is too long."""
+    for name in (pod.namespace, pod.name, pod.container_id):
+        if len(name) > MAX_NAME_LENGTH:
+            raise RequestRefused(f"a pod has a name of {len(name)} characters: at most {MAX_NAME_LENGTH}")
 
 
 def _name(what: str, value: str) -> None:
@@ -90,6 +93,6 @@ def _name(what: str, value: str) -> None:
 
 
 def check_count(what: str, count: int, most: int) -> None:
-    """Raises RequestRefused for more than `most`."""
+    """Raises RequestRefused if `count` exceeds `limit`. `what` names the counted things in the message."""
     if count > most:
         raise RequestRefused(f"{count} {what}: at most {most} are accepted at once")

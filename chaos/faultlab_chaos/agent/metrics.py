@@ -1,4 +1,7 @@
-"""The agent's Prometheus metrics. The kernel is not asked for it: leases are renewed in that thread."""
+"""The agent's Prometheus metrics.
+
+They never query the kernel, because that would occupy the thread that renews leases.
+"""
 
 import time
 from bisect import bisect_left
@@ -14,11 +17,11 @@ if TYPE_CHECKING:
 
 TYPES: Final = tuple(str(kind.__struct_config__.tag) for kind in get_args(AnyInjection))
 BOUNDS_S: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 3.0)
-"""Operators wait for an answer for 1 s, and a lease lasts 3 s."""
+"""The buckets of the duration histogram. Operators wait 1 s for a response, and a lease lasts 3 s."""
 
 
 class Metrics:
-    """Counts what owners wanted and what became of it. Holds one entry for each active injection."""
+    """Counts the owners' requests and their results. Keeps one entry for each active injection."""
 
     def __init__(self, now_s: Callable[[], float] = time.monotonic) -> None:
         self._now_s = now_s
@@ -34,25 +37,31 @@ class Metrics:
         now_s = self._now_s()
         self._durations[bisect_left(BOUNDS_S, seconds)] += 1
         self._spent_s += seconds
-        self._active = {
-            owner: left
-            for owner, some in self._active.items()
-            if owner != wanted.owner and (left := {id_: it for id_, it in some.items() if it[1] > now_s})
-        }
-        applied = {state.id for state in became.injections if state.applied}
+        # Keep the unexpired injections of the other owners. The result is a new dict, because `collect` reads
+        # `_active` from another thread.
+        still_active: dict[str, dict[str, tuple[str, float]]] = {}
+        for owner, leases in self._active.items():
+            unexpired = {id_: (kind, ends_s) for id_, (kind, ends_s) in leases.items() if ends_s > now_s}
+            if owner != wanted.owner and unexpired:
+                still_active[owner] = unexpired
+        self._active = still_active
+        applied_ids = {state.id for state in became.injections if state.applied}
         self._failures += sum(not state.applied for state in became.injections)
         self._active[wanted.owner] = {
-            each.id: (str(type(each).__struct_config__.tag), now_s + each.lease_ms / 1000)
-            for each in wanted.injections
-            if each.id in applied
+            injection.id: (str(type(injection).__struct_config__.tag), now_s + injection.lease_ms / 1000)
+            for injection in wanted.injections
+            if injection.id in applied_ids
         }
 
     def answered(self, status: int) -> None:
-        """A request was answered with this code of HTTP."""
+        """Counts one response with this HTTP status code."""
         self._answers[status] += 1
 
     def render(self) -> bytes:
-        """Prometheus' text format. Slow the first time, while the library is loaded: not for the loop."""
+        """Returns the metrics in Prometheus' text format.
+
+        The first call is slow because it imports the library, so do not call this on the event loop.
+        """
         from prometheus_client import CollectorRegistry, generate_latest
 
         registry = CollectorRegistry(auto_describe=False)
@@ -64,9 +73,9 @@ class Metrics:
         from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 
         now_s = self._now_s()
-        active = Counter(
-            kind for some in list(self._active.values()) for kind, ends_s in some.values() if ends_s > now_s
-        )
+        active: Counter[str] = Counter()
+        for leases in list(self._active.values()):
+            active.update(kind for kind, ends_s in leases.values() if ends_s > now_s)
         injections = GaugeMetricFamily(
             "faultlab_agent_injections",
             "Injections on this node whose lease has not expired.",

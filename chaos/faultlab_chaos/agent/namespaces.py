@@ -1,9 +1,9 @@
 """Opens network namespaces and runs functions inside them.
 
-Descriptors are held only as long as work is done: while one is open, a dead pod's namespace and its veth
-stay. Entering is a matter of the calling thread alone, so it must be a worker thread that runs nothing else
-meanwhile, never the event loop's. Sockets made inside stay inside and can be used from any thread.
-Threads and processes that are started inside stay there too, and keep the namespace until they end.
+Keep a descriptor open only while working with it, because it keeps a dead pod's namespace and veth alive.
+Entering a namespace affects only the calling thread. That must be a worker thread that runs nothing else
+meanwhile, never the event loop's. Sockets created inside stay in the namespace and can be used from any
+thread. Threads and processes started inside stay there too, and keep the namespace alive until they end.
 """
 
 import ctypes
@@ -47,12 +47,13 @@ class NetworkNamespace:
         os.close(self.descriptor)
 
     def run(self, work: Callable[[], T]) -> T:
-        """Runs `work` in this thread inside the namespace, and comes home whatever happens.
+        """Runs `work` inside the namespace on the calling thread, and always switches the thread back.
 
-        Raises NamespaceRefused if the kernel does not let this process in. If the thread cannot come home
-        the process ends itself: later work would otherwise be done in a pod's network; leases heal.
+        Raises NamespaceRefused if the kernel does not let this process enter. If the thread cannot switch
+        back, the process exits, because later work would otherwise run in a pod's network. The faults then
+        end with their leases.
         """
-        home = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+        original = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
         try:
             try:
                 _enter(self.descriptor)
@@ -65,17 +66,17 @@ class NetworkNamespace:
                 return work()
             finally:
                 try:
-                    _enter(home)
+                    _enter(original)
                 except OSError as error:
                     print(f"cannot leave a pod's network namespace: {error.strerror}", file=sys.stderr)
                     os._exit(_CANNOT_GO_HOME)
         finally:
-            os.close(home)
+            os.close(original)
 
 
 def host_namespaces() -> frozenset[int]:
-    """The inodes of the namespaces that must never be cut: this process's own and that of PID 1."""
-    inodes = set()
+    """Returns the inodes of the network namespaces that must never be cut: this process's and PID 1's."""
+    inodes: set[int] = set()
     for path in ("/proc/self/ns/net", "/proc/1/ns/net"):
         try:
             inodes.add(os.stat(path).st_ino)

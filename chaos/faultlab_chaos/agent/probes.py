@@ -46,7 +46,10 @@ _MAX_DATAGRAM_BYTES: Final = len(_MAGIC) + MAX_NONCE_LENGTH
 
 @dataclass
 class _Receiver:
-    """One open socket in one pod, and what arrived there. Beyond its bound nonces are dropped."""
+    """One open probe socket in a pod, and the nonces that it received.
+
+    Nonces beyond the limit are dropped.
+    """
 
     socket: socket.socket
     expiry: asyncio.TimerHandle | None = None
@@ -67,37 +70,39 @@ class Probes:
         self._arrival = asyncio.Event()
 
     async def open(self, request: OpenProbes) -> OpenedProbes:
-        """A socket in each pod; a pod in which none could be opened has the reason in `error`."""
+        """Opens a probe socket in each pod. If that fails for a pod, its entry has the reason in `error`."""
         check_open(request)
         loop = asyncio.get_running_loop()
         free = MAX_PROBE_SOCKETS - len(self._receivers)
         pods = request.pods[: max(free, 0)]
-        made = await loop.run_in_executor(self._worker, self._open_inside, pods)
-        sockets = [self._register(pod, got) for pod, got in zip(pods, made, strict=True)]
-        full = f"{MAX_PROBE_SOCKETS} probe sockets are open on this node: collect them, or wait 10 s"
-        sockets += [ProbeSocket(pod, 0, "", full) for pod in request.pods[len(pods) :]]
+        results = await loop.run_in_executor(self._worker, self._open_inside, pods)
+        sockets = [self._register(pod, result) for pod, result in zip(pods, results, strict=True)]
+        limit_message = f"{MAX_PROBE_SOCKETS} probe sockets are open on this node: collect them, or wait 10 s"
+        sockets += [ProbeSocket(pod, 0, "", limit_message) for pod in request.pods[len(pods) :]]
         return OpenedProbes(sockets=tuple(sockets))
 
     async def send(self, request: SendProbes) -> SentProbes:
-        """Sends each datagram from inside its source; what could not be sent is reported, not raised."""
+        """Sends each datagram from inside its source pod. Failures are reported in the result, not raised."""
         check_send(request)
         loop = asyncio.get_running_loop()
         return SentProbes(errors=await loop.run_in_executor(self._worker, self._send_inside, request))
 
     async def collect(self, request: CollectProbes) -> CollectedProbes:
-        """Waits for the expected nonces (or as long as it may), closes the sockets, and says what came."""
+        """Waits until the expected nonces arrive or `wait_ms` passes, closes the sockets, and returns the
+        nonces.
+        """
         check_collect(request)
         expected = set(request.expected)
         watched = [socket_id for socket_id in request.socket_ids if socket_id in self._receivers]
         receivers = {socket_id: self._receivers[socket_id] for socket_id in watched}
 
-        def complete() -> bool:
+        def is_complete() -> bool:
             arrived: set[str] = set().union(*(receiver.nonces for receiver in receivers.values()))
             return bool(expected) and expected <= arrived
 
         try:
             async with asyncio.timeout(request.wait_ms / 1000):
-                while not complete():
+                while not is_complete():
                     self._arrival.clear()
                     await self._arrival.wait()
         except TimeoutError:
@@ -111,7 +116,10 @@ class Probes:
         return CollectedProbes(received=received)
 
     def close(self, socket_ids: Iterable[str] | None = None) -> None:
-        """Closes these sockets, or all. Those that are closed already are no error."""
+        """Closes the given sockets, or all sockets if none are given.
+
+        Ignores sockets that are already closed.
+        """
         for socket_id in list(self._receivers if socket_ids is None else socket_ids):
             receiver = self._receivers.pop(socket_id, None)
             if receiver is not None:
@@ -121,6 +129,7 @@ class Probes:
                 receiver.socket.close()
 
     def _register(self, pod: PodRef, made: socket.socket | ChaosError) -> ProbeSocket:
+        """Starts reading a new socket and schedules its expiry. If `result` is an error, only reports it."""
         if isinstance(made, ChaosError):
             return ProbeSocket(pod, 0, "", str(made))
         loop = asyncio.get_running_loop()
@@ -138,12 +147,16 @@ class Probes:
                 datagram = receiver.socket.recv(_MAX_DATAGRAM_BYTES + 1)
             except OSError:
                 break  # Nothing more for now; or an ICMP error, which concerns no receiver.
-            known = datagram.startswith(_MAGIC) and len(datagram) <= _MAX_DATAGRAM_BYTES
-            if known and len(receiver.nonces) < MAX_NONCES_PER_SOCKET:
+            is_probe = datagram.startswith(_MAGIC) and len(datagram) <= _MAX_DATAGRAM_BYTES
+            if is_probe and len(receiver.nonces) < MAX_NONCES_PER_SOCKET:
                 receiver.nonces.add(datagram[len(_MAGIC) :].decode(errors="replace"))
         self._arrival.set()
 
     def _open_inside(self, pods: tuple[PodRef, ...]) -> list[socket.socket | ChaosError]:
+        """Returns a receiving socket for each pod, or the error that prevented it.
+
+        Runs in the worker thread.
+        """
         found = self._finder.find(pods)
         return [self._open_one(found[pod]) for pod in pods]
 
@@ -157,6 +170,10 @@ class Probes:
             return error
 
     def _send_inside(self, request: SendProbes) -> dict[str, str]:
+        """Sends the datagrams from their pods, and returns why each unsent nonce failed.
+
+        Runs in the worker.
+        """
         errors: dict[str, str] = {}
         by_source: dict[PodRef, list[ProbeDatagram]] = {}
         for datagram in request.datagrams:
@@ -175,34 +192,37 @@ class Probes:
 
 
 def _receiving_socket() -> socket.socket | ChaosError:
-    """One socket receives both families, where the kernel has IPv6."""
-    both = socket.has_dualstack_ipv6()
-    family = socket.AF_INET6 if both else socket.AF_INET
-    made = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+    """Returns a UDP socket on a free port, which is dual-stack if the kernel has IPv6, or else an error."""
+    is_dual_stack = socket.has_dualstack_ipv6()
+    family = socket.AF_INET6 if is_dual_stack else socket.AF_INET
+    receiver = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
     try:
-        if both:
-            made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-        made.bind(("::" if both else "0.0.0.0", 0))
+        if is_dual_stack:
+            receiver.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+        receiver.bind(("::" if is_dual_stack else "0.0.0.0", 0))
     except OSError as error:
-        made.close()
+        receiver.close()
         return ChaosError(f"no probe socket in this pod: {error.strerror}")
-    return made
+    return receiver
 
 
 def _send_all(datagrams: list[ProbeDatagram]) -> dict[str, str]:
-    """Nonce -> why it was not sent. Never blocks: a full send buffer is such a reason."""
-    errors = {}
+    """Sends the datagrams, and returns the reason for each nonce that could not be sent.
+
+    Never blocks: a full send buffer counts as a failure.
+    """
+    errors: dict[str, str] = {}
     senders: dict[socket.AddressFamily, socket.socket] = {}
-    with ExitStack() as opened:
+    with ExitStack() as stack:
         for datagram in datagrams:
             family = socket.AF_INET6 if ":" in datagram.address else socket.AF_INET
             try:
                 socket.inet_pton(family, datagram.address)  # Else a name would be looked up.
                 if family not in senders:
-                    made = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
-                    senders[family] = opened.enter_context(made)
-                place = (datagram.address, datagram.port)
-                senders[family].sendto(_MAGIC + datagram.nonce.encode(), place)
+                    sender = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+                    senders[family] = stack.enter_context(sender)
+                destination = (datagram.address, datagram.port)
+                senders[family].sendto(_MAGIC + datagram.nonce.encode(), destination)
             except OSError as error:
                 errors[datagram.nonce] = f"not sent to {datagram.address} port {datagram.port}: {error}"
     return errors

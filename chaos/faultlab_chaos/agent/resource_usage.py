@@ -17,7 +17,7 @@ def read_usage(finder: ContainerFinder, request: ReadUsage) -> NodeUsage:
     """Measures the requested containers. Blocks on /proc, so call it in a worker thread."""
     # Given a pod's uid, the finder would answer for an ended container with the pod's sandbox.
     refs = [PodRef("", "", container_id) for container_id in request.container_ids]
-    containers = {}
+    containers: dict[str, Usage] = {}
     for ref, container in finder.find(refs).items():
         if isinstance(container, Container):
             with suppress(OSError):
@@ -26,7 +26,10 @@ def read_usage(finder: ContainerFinder, request: ReadUsage) -> NodeUsage:
 
 
 def _measure_process_tree(root_pid: int) -> Usage:
-    """Raises OSError instead of returning a partial sum, which would look like released resources."""
+    """Sums the usage of a process and its descendants.
+
+    Raises OSError instead of returning a partial sum, which would look like released resources.
+    """
     memory_kib = file_descriptors = threads = 0
     for pid, thread_ids in tree_of(root_pid).items():
         threads += len(thread_ids)

@@ -1,4 +1,4 @@
-"""The agent's HTTP face: the wire types of `faultlab_chaos.contract.wire`, a key, and nothing else.
+"""The agent's HTTP server, which serves the API of `faultlab_chaos.contract.wire` to holders of its key.
 
 Namespaces are entered in worker threads, never on the event loop; injections and probes do not wait for each
 other.
@@ -53,9 +53,10 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 class Agent:
-    """One node's agent. `key` is compared in constant time.
+    """The agent of one node. `key` returns the bearer key that requests must carry, which is compared in
+    constant time.
 
-    `heals_at_end` is asked once, when the last request was served: whether to heal the active injections.
+    `heals_at_end` is called once, after the last request, and returns whether to heal the active injections.
     """
 
     def __init__(
@@ -113,7 +114,10 @@ class Agent:
         return app
 
     async def _life(self, _app: web.Application) -> AsyncIterator[None]:
-        """Adopts active injections before the first request is served; heals (or leaves) after the last."""
+        """Adopts active injections before the first request.
+
+        After the last request, heals them or leaves them.
+        """
         await self._inject(self._keeper.tidy)
         adopted = await self._inject(self._keeper.read)
         if adopted.injections:
@@ -147,6 +151,7 @@ class Agent:
         return self._capabilities
 
     async def _sweep(self) -> None:
+        """Cleans up expired injections and meters periodically, until cancelled."""
         while True:
             await asyncio.sleep(_SWEEP_PERIOD_S)
             try:
@@ -157,13 +162,13 @@ class Agent:
 
     @web.middleware
     async def _count(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        answer = await handler(request)
-        self._collector.answered(answer.status)
-        return answer
+        response = await handler(request)
+        self._collector.answered(response.status)
+        return response
 
     @web.middleware
     async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """The key first, then the handler; whatever goes wrong is answered with a `Problem`."""
+        """Checks the key and calls the handler. Turns every failure into a response with a `Problem`."""
         if request.path not in _UNGUARDED and not self._authorized(request):
             return _problem(401, "wrong or missing key: send `Authorization: Bearer KEY`")
         try:
@@ -184,8 +189,8 @@ class Agent:
 
     def _authorized(self, request: web.Request) -> bool:
         scheme, _, key = request.headers.get("Authorization", "").partition(" ")
-        given = key.strip().encode(errors="surrogateescape")
-        return hmac.compare_digest(given, self._key()) and scheme.lower() == "bearer"
+        presented_key = key.strip().encode(errors="surrogateescape")
+        return hmac.compare_digest(presented_key, self._key()) and scheme.lower() == "bearer"
 
     async def _healthz(self, _request: web.Request) -> web.Response:
         return web.Response(text="ok\n")
@@ -197,12 +202,12 @@ class Agent:
         )
 
     async def _put_injections(self, request: web.Request) -> web.Response:
-        wanted = await _body(request, WantedInjections)
+        desired = await _body(request, WantedInjections)
         began_s = time.monotonic()
-        became = await self._inject(lambda: self._keeper.put(wanted))
-        self._collector.took(wanted, became, time.monotonic() - began_s)
+        status = await self._inject(lambda: self._keeper.put(desired))
+        self._collector.took(desired, status, time.monotonic() - began_s)
         self._start_capability_checks()
-        return _answer(became)
+        return _answer(status)
 
     async def _get_injections(self, _request: web.Request) -> web.Response:
         # Every fault polls this route. With one read for each request, a slow node's queue would grow until
@@ -248,6 +253,8 @@ class Agent:
 
 
 def _handler(kind: type[T], serve: Callable[[T], Awaitable[msgspec.Struct]]) -> Handler:
+    """Returns a handler that decodes the body as `kind`, calls `serve`, and responds with its result."""
+
     async def handle(request: web.Request) -> web.Response:
         return _answer(await serve(await _body(request, kind)))
 

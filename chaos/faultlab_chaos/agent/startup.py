@@ -1,6 +1,6 @@
 """Keeps the agent's start short: after a crash it must serve again before its leases run out.
 
-They have 2 to 3 s left, and nearly all of the start is spent importing libraries.
+The leases have 2 to 3 s left, and nearly all of the start is spent importing libraries.
 """
 
 import gc

@@ -1,14 +1,14 @@
-"""Sets of IPv4 and IPv6 addresses, kept as intervals. Pure."""
+"""Sets of IPv4 and IPv6 addresses, stored as intervals. Does no I/O."""
 
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
-from ipaddress import ip_address, ip_network, summarize_address_range
+from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network, summarize_address_range
 from typing import Final
 
 
 def _number(packed: bytes) -> int:
-    """The leading byte keeps the two families apart on one axis."""
+    """Converts a packed address to an integer. A leading byte keeps IPv4 and IPv6 apart on one axis."""
     return int.from_bytes(b"\x01" + packed)
 
 
@@ -18,12 +18,16 @@ def _packed(number: int) -> bytes:
 
 @lru_cache(maxsize=4096)
 def _interval(text: str) -> tuple[int, int]:
+    """Returns the first and last address of a network such as `10.0.0.0/8`, as integers."""
     network = ip_network(text, strict=False)
     return _number(network.network_address.packed), _number(network.broadcast_address.packed)
 
 
 class AddressSet:
-    """Immutable. `&`, `|` and `-` work as they do for a set."""
+    """An immutable set of IP addresses.
+
+    `&`, `|` and `-` work as for a set, and `in` takes a packed address.
+    """
 
     def __init__(self, intervals: Iterable[tuple[int, int]] = ()) -> None:
         merged: list[tuple[int, int]] = []
@@ -37,12 +41,15 @@ class AddressSet:
 
     @classmethod
     def of(cls, networks: Iterable[str]) -> "AddressSet":
-        """Takes addresses and ranges such as `10.0.0.0/8`. Raises ValueError for anything else."""
+        """Builds a set from addresses and ranges such as `10.0.0.0/8`.
+
+        Raises ValueError for anything else.
+        """
         return cls(map(_interval, networks))
 
     @classmethod
     def between(cls, intervals: Iterable[tuple[bytes, bytes]]) -> "AddressSet":
-        """The inverse of `intervals`."""
+        """Builds a set from (first, last) pairs of packed addresses, as `intervals` yields them."""
         return cls((_number(first), _number(last)) for first, last in intervals)
 
     def __bool__(self) -> bool:
@@ -60,17 +67,17 @@ class AddressSet:
         return self - (self - other)
 
     def __sub__(self, other: "AddressSet") -> "AddressSet":
-        left = []
+        remaining: list[tuple[int, int]] = []
         for first, last in self._intervals:
             start = first
             nearest = max(bisect_right(other._firsts, first) - 1, 0)
             for hole_first, hole_last in other._intervals[nearest : bisect_right(other._firsts, last)]:
                 if start < hole_first:
-                    left.append((start, hole_first - 1))
+                    remaining.append((start, hole_first - 1))
                 start = max(start, hole_last + 1)
             if start <= last:
-                left.append((start, last))
-        return AddressSet(left)
+                remaining.append((start, last))
+        return AddressSet(remaining)
 
     def intervals(self) -> Iterator[tuple[bytes, bytes]]:
         """Yields the first and the last address of each interval, in order."""
@@ -79,11 +86,12 @@ class AddressSet:
 
     def networks(self) -> list[str]:
         """Returns the shortest list from which `of` makes this set. Single addresses have no prefix."""
-        found = []
+        networks: list[IPv4Network | IPv6Network] = []
         for first, last in self.intervals():
-            networks = summarize_address_range(ip_address(first), ip_address(last))
-            found += [str(each if each.num_addresses > 1 else each.network_address) for each in networks]
-        return found
+            networks += summarize_address_range(ip_address(first), ip_address(last))
+        return [
+            str(network if network.num_addresses > 1 else network.network_address) for network in networks
+        ]
 
 
 NEVER_EXTERNAL: Final = AddressSet.of(

@@ -1,4 +1,4 @@
-"""`POST /v1/cpu` (`ReadCpu` -> `CpuCounters`): how busy the machine has been, and through whom."""
+"""`POST /v1/cpu` (`ReadCpu` -> `CpuCounters`): how busy the machine has been, and which pods kept it busy."""
 
 from typing import Annotated
 
@@ -21,7 +21,7 @@ class RunQueue(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class CpuCounters(msgspec.Struct, frozen=True, rename="camel"):
-    """Counters in seconds, of which only differences mean something."""
+    """Cumulative CPU counters in seconds. Only the difference between two readings is meaningful."""
 
     machine: str
     """The kernel's boot id. The nodes of a kind cluster share it, and the machine's counters."""

@@ -23,13 +23,14 @@ class Loss(_Effect, frozen=True):
     """A Gilbert-Elliott chain that takes one step per packet. With `enter_burst` 0, loss is independent."""
 
     chance: Chance
-    """Outside of bursts."""
+    """The chance of losing a packet outside of bursts."""
     burst_chance: Chance = 1.0
     enter_burst: Chance = 0.0
     leave_burst: Chance = 1.0
 
     @property
     def long_run(self) -> float:
+        """The share of packets that are lost in the long run, in and between bursts."""
         in_burst = self.enter_burst and self.enter_burst / (self.enter_burst + self.leave_burst)
         return in_burst * self.burst_chance + (1 - in_burst) * self.chance
 

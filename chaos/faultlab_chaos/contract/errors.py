@@ -2,8 +2,8 @@
 
 
 class ChaosError(Exception):
-    """Something that was asked of the chaos package cannot be done; the message says what to do instead."""
+    """An operation of the chaos package failed. The message says what to do instead."""
 
 
 class GrudgeError(ChaosError, ValueError):
-    """A grudge that makes no sense for these members: refused before anything is cut."""
+    """A grudge is invalid for the given members. It is refused before anything is cut."""

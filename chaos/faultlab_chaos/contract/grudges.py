@@ -5,14 +5,15 @@ A grudge maps a node to the nodes that it does not hear: packets from them are d
 A node that hears everybody is not in the map, so equal cuts are equal maps. Hearing is one-way; a cut in
 both directions is two entries.
 
-Every topology is a pure function from nodes to a grudge. Nothing here draws lots: where a topology has to
-choose, it takes nodes in the order given, so that who wants chance shuffles first (and prints the seed).
+Every topology is a pure function from nodes to a grudge. Nothing here is random: where a topology has to
+choose, it takes nodes in the order given. For a random choice, shuffle the nodes first (and print the seed).
 
 `direction` is relative to the cut-off side: `in`, it does not hear the others; `out`, the others do not hear
 it; `both`. Bad input raises `GrudgeError`, whose message says what to write instead.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import chain, product
 from typing import Literal, NamedTuple, TypeAlias
 
 from faultlab_chaos.contract.errors import GrudgeError
@@ -24,21 +25,21 @@ _DIRECTIONS = ("both", "in", "out")
 
 
 class Edge(NamedTuple):
-    """One direction between two nodes: what `source` sends to `target`."""
+    """One direction between two nodes: the traffic from `source` to `target`."""
 
     source: str
     target: str
 
 
 def majority(count: int) -> int:
-    """The fewest nodes that are more than half of `count`: 2 of 3, 3 of 4, 3 of 5."""
+    """Returns the smallest number that is more than half of `count`: 2 of 3, 3 of 4, 3 of 5."""
     return count // 2 + 1
 
 
 def separate(cut_off: Collection[str], rest: Collection[str], direction: Direction = "both") -> Grudge:
-    """The cut between two sides; within a side all nodes are connected.
+    """Returns the grudge that cuts two sides apart. Within a side all nodes stay connected.
 
-    The building block of the topologies, and how clients are kept from a side:
+    The topologies are built from this function. It also cuts clients off from a side:
     `separate({"demo-load"}, {"demo-0", "demo-1"})`.
     """
     if direction not in _DIRECTIONS:
@@ -51,7 +52,7 @@ def separate(cut_off: Collection[str], rest: Collection[str], direction: Directi
             f"{_names(both_sides)} on both sides of the cut: name each node on one side (for a node that "
             "hears both sides use the topology bridge)"
         )
-    one_ways = []
+    one_ways: list[Grudge] = []
     if direction in ("both", "in"):
         one_ways.append(one_way(rest, cut_off))
     if direction in ("both", "out"):
@@ -69,7 +70,7 @@ def isolate(nodes: Sequence[str], target: str, direction: Direction = "both") ->
 def halves(nodes: Sequence[str], cut_off: Sequence[str] = (), direction: Direction = "both") -> Grudge:
     """Cuts the nodes in two; with an odd number the cut-off side is the smaller one.
 
-    `cut_off` names nodes that must be on that side; it is filled up with the first of the others.
+    `cut_off` names nodes that must be on that side; the first of the other nodes fill it up.
     """
     _members(nodes, at_least=2)
     side = _fill(nodes, cut_off, len(nodes) // 2, "halves")
@@ -97,10 +98,10 @@ def minority(
 
 
 def bridge(nodes: Sequence[str], bridge_node: str | None = None) -> Grudge:
-    """Two halves that cannot reach each other, and one node between them that is connected to all.
+    """Returns the grudge of two halves that cannot reach each other, and one node that reaches both.
 
-    Without a `bridge_node` the middle one is it, as in Jepsen. No `direction`: neither half is "the" cut-off
-    side.
+    `bridge_node` defaults to the middle node, as in Jepsen. There is no `direction`, because neither half is
+    the cut-off side.
     """
     _members(nodes, at_least=3)
     if bridge_node is None:
@@ -112,27 +113,26 @@ def bridge(nodes: Sequence[str], bridge_node: str | None = None) -> Grudge:
 
 
 def majorities_ring(nodes: Sequence[str]) -> Grudge:
-    """Every node reaches a majority, and no two nodes reach the same one.
+    """Returns a grudge in which every node reaches a majority, and no two nodes reach the same majority.
 
-    The nodes form a ring in the order given, and each hears its nearest neighbours, equally many on either
-    side, as few as make a majority with itself: of five, one on each side. Links are two-way. With three
-    nodes such a ring cuts nothing, so there each hears only the node before it and links are one-way (no two
-    nodes can talk: a majority hears each message, but answers come back by nobody).
+    The nodes form a ring in the order given. Each hears equally many neighbours on either side, just enough
+    to form a majority with itself: with five nodes, one on each side. Links are two-way. With three nodes
+    such a ring would cut nothing, so each hears only the node before it. Links are then one-way: a majority
+    hears each message, but no reply arrives.
     """
     _members(nodes, at_least=3)
     count = len(nodes)
     if count == 3:
-        return {node: frozenset([nodes[(place + 1) % 3]]) for place, node in enumerate(nodes)}
+        return {node: frozenset([nodes[(index + 1) % 3]]) for index, node in enumerate(nodes)}
     radius = majority(count) // 2
-    reachable = {
-        node: {nodes[(place + step) % count] for step in range(-radius, radius + 1)}
-        for place, node in enumerate(nodes)
-    }
+    reachable: dict[str, set[str]] = {}
+    for index, node in enumerate(nodes):
+        reachable[node] = {nodes[(index + step) % count] for step in range(-radius, radius + 1)}
     return _normal({node: set(nodes) - reachable[node] for node in nodes})
 
 
 def one_way(sources: Collection[str], targets: Collection[str]) -> Grudge:
-    """The targets drop packets from the sources; the other direction is left alone.
+    """Returns the grudge in which the targets drop packets from the sources, in that direction only.
 
     A node may be on both lists (`one_way(nodes, nodes)`: nobody hears anybody): it always hears itself.
     """
@@ -142,12 +142,12 @@ def one_way(sources: Collection[str], targets: Collection[str]) -> Grudge:
 
 
 def groups(nodes: Sequence[str], named: Sequence[Collection[str]]) -> Grudge:
-    """Groups that cannot reach each other; nodes that are in none form one more group together."""
+    """Returns the grudge that separates the `named` groups. The remaining nodes form one more group."""
     _members(nodes, at_least=2)
     for group in named:
         _strings("a group", group)
         _known(nodes, group, "groups")
-    listed = {node for group in named for node in group}
+    listed: set[str] = set().union(*named)
     rest = [node for node in nodes if node not in listed]
     components = [set(group) for group in named if group] + ([set(rest)] if rest else [])
     if len(components) < 2:
@@ -156,26 +156,30 @@ def groups(nodes: Sequence[str], named: Sequence[Collection[str]]) -> Grudge:
 
 
 def complete(nodes: Sequence[str], components: Sequence[Collection[str]]) -> Grudge:
-    """No node reaches any node of another component (Jepsen's `complete-grudge`).
+    """Returns the grudge in which no node reaches another component (Jepsen's `complete-grudge`).
 
     Nodes in no component stay connected to all others: that is how `bridge` can be written too.
     """
-    placed: set[str] = set()
+    assigned: set[str] = set()
     for component in components:
         _strings("a component", component)
         _known(nodes, component, "complete")
-        twice = placed & set(component)
-        if twice:
+        duplicates = assigned & set(component)
+        if duplicates:
             raise GrudgeError(
-                f"{_names(twice)} in two groups: name each node once (a node that belongs to no group of "
-                "`complete` hears all; the topology bridge has one)"
+                f"{_names(duplicates)} in two groups: name each node once (a node that belongs to no group "
+                "of `complete` hears all; the topology bridge has one)"
             )
-        placed |= set(component)
-    return _normal({node: placed - set(component) for component in components for node in component})
+        assigned |= set(component)
+    grudge: dict[str, set[str]] = {}
+    for component in components:
+        for node in component:
+            grudge[node] = assigned - set(component)
+    return _normal(grudge)
 
 
 def merge(*grudges: Grudge) -> Grudge:
-    """Everything that any of them cuts."""
+    """Returns the grudge that cuts every edge that any of `grudges` cuts."""
     merged: dict[str, set[str]] = {}
     for grudge in grudges:
         for node, unheard in grudge.items():
@@ -184,25 +188,29 @@ def merge(*grudges: Grudge) -> Grudge:
 
 
 def edges(grudge: Grudge) -> tuple[Edge, ...]:
-    """The edges that are cut, sorted: `Edge(a, b)` says that what a sends to b does not arrive."""
-    return tuple(sorted(Edge(source, target) for target, unheard in grudge.items() for source in unheard))
+    """Returns the cut edges, sorted. `Edge(a, b)` means that packets from a do not reach b."""
+    cut_edges: list[Edge] = []
+    for target, unheard in grudge.items():
+        cut_edges += [Edge(source, target) for source in unheard]
+    return tuple(sorted(cut_edges))
 
 
 def open_edges(nodes: Sequence[str], grudge: Grudge) -> tuple[Edge, ...]:
-    """The edges between `nodes` that are left alone, sorted: what must still get through."""
+    """Returns the edges between `nodes` that the grudge does not cut, sorted."""
     cut = set(edges(grudge))
-    return tuple(sorted({Edge(a, b) for a in nodes for b in nodes if a != b} - cut))
+    all_edges = {Edge(source, target) for source, target in product(nodes, nodes) if source != target}
+    return tuple(sorted(all_edges - cut))
 
 
 def affected(grudge: Grudge) -> frozenset[str]:
-    """The nodes at either end of a cut edge."""
-    return frozenset(node for edge in edges(grudge) for node in edge)
+    """Returns the nodes at either end of any cut edge."""
+    return frozenset(chain.from_iterable(edges(grudge)))
 
 
 def validate(nodes: Sequence[str], grudge: Mapping[str, Iterable[str]]) -> Grudge:
-    """A grudge from outside, in normal form.
+    """Checks a grudge that a user wrote, and returns it in normal form.
 
-    Raises GrudgeError for a node that is not among `nodes` and for a node that is not to hear itself.
+    Raises GrudgeError if it names a node that is not among `nodes`, or makes a node drop its own packets.
     """
     checked: dict[str, set[str]] = {}
     _members(nodes, at_least=1)
@@ -221,15 +229,17 @@ def validate(nodes: Sequence[str], grudge: Mapping[str, Iterable[str]]) -> Grudg
 
 
 def _normal(grudge: Mapping[str, Iterable[str]]) -> Grudge:
+    """Returns the grudge sorted by node, with frozen sets, and without the nodes that hear everybody."""
     frozen = {node: frozenset(unheard) for node, unheard in grudge.items()}
     return {node: frozen[node] for node in sorted(frozen) if frozen[node]}
 
 
 def _members(nodes: Sequence[str], *, at_least: int) -> None:
+    """Raises GrudgeError unless `nodes` is a list of at least `at_least` distinct names."""
     _strings("nodes", nodes)
     if len(set(nodes)) != len(nodes):
-        twice = {node for node in nodes if list(nodes).count(node) > 1}
-        raise GrudgeError(f"{_names(twice)} more than once among the nodes: name each node once")
+        duplicates = {node for node in nodes if list(nodes).count(node) > 1}
+        raise GrudgeError(f"{_names(duplicates)} more than once among the nodes: name each node once")
     if len(nodes) < at_least:
         raise GrudgeError(
             f"this topology needs {at_least} nodes or more and has {len(nodes)}: select more, or use one_way"
@@ -237,6 +247,7 @@ def _members(nodes: Sequence[str], *, at_least: int) -> None:
 
 
 def _known(nodes: Sequence[str], wanted: Iterable[str], where: str) -> None:
+    """Raises GrudgeError if any of `names` is not among `nodes`. `context` begins the message."""
     unknown = set(wanted) - set(nodes)
     if unknown:
         raise GrudgeError(
@@ -245,12 +256,13 @@ def _known(nodes: Sequence[str], wanted: Iterable[str], where: str) -> None:
 
 
 def _strings(what: str, given: Collection[str]) -> None:
-    """A lone string is a collection of its letters, which is never what was meant."""
+    """Raises GrudgeError if `names` is a single string, which would be read as a collection of letters."""
     if isinstance(given, str):
         raise GrudgeError(f"{what} is a list of nodes: write [{given!r}] instead of {given!r}")
 
 
 def _fill(nodes: Sequence[str], chosen: Sequence[str], size: int, where: str) -> list[str]:
+    """Returns a side of `size` nodes: the `chosen` nodes, and then the first of the others."""
     _strings("cut_off", chosen)
     _known(nodes, chosen, where)
     side = list(dict.fromkeys(chosen))

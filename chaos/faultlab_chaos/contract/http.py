@@ -1,4 +1,4 @@
-"""What the HTTP relay is asked to do to requests, and what it counts."""
+"""The rules that the HTTP relay applies to requests, and the counters that it reports."""
 
 from ipaddress import ip_network
 from typing import Annotated, Final, Literal, TypeAlias
@@ -9,11 +9,11 @@ Stage: TypeAlias = Literal["request", "response"]
 """`request` acts before the server sees the request, and `response` after the server has answered."""
 
 MAX_BODY: Final = 64 * 1024
-"""The most characters of a rule's body or patch."""
+"""The maximum length of a rule's body or patch, in characters."""
 MAX_PATCHED_BODY: Final = 1024 * 1024
-"""The most bytes of a body that is patched, also once it is decompressed. A longer one passes unchanged."""
+"""The maximum size of a body to patch, in bytes, also after decompression. A longer body passes unchanged."""
 MAX_CALLERS: Final = 64
-"""The most callers that are counted apart."""
+"""The maximum number of callers that are counted separately."""
 OTHER_CALLERS: Final = "other"
 """The key under which the callers beyond `MAX_CALLERS` are counted."""
 RELAY_HOP_LIMIT: Final = 251
@@ -49,7 +49,10 @@ class HttpMatch(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class HttpEffects(msgspec.Struct, frozen=True, rename="camel"):
-    """The delay comes first. Then the relay resets, or else answers, or else changes the message."""
+    """What a rule does to a message.
+
+    After the delay, the relay resets, or else answers, or else changes it.
+    """
 
     delay_ms: Milliseconds = 0
     jitter_ms: Milliseconds = 0
@@ -108,7 +111,7 @@ class RuleCounts(msgspec.Struct, rename="camel"):
     tls_connections: int = 0
     """Connections that carried TLS while the rule was active, so that it could not act on them."""
     other_connections: int = 0
-    """Likewise for connections that carried neither TLS nor HTTP."""
+    """Connections that carried neither TLS nor HTTP while the rule was active."""
 
 
 SKIPPED: Final = {
@@ -126,21 +129,21 @@ class RelayCounts(msgspec.Struct, rename="camel"):
     """Totals since the relay started."""
 
     requests: int = 0
-    """Without the kubelet's probes."""
+    """The number of requests, without the kubelet's probes."""
     probes: int = 0
     callers: dict[str, int] = {}
-    """`requests` by the caller's address."""
+    """The number of requests by the caller's address."""
     connections: int = 0
     open_connections: int = 0
     tls_connections: int = 0
     other_connections: int = 0
     """Connections that carried neither TLS nor HTTP, or that stopped being valid HTTP."""
     refused_connections: int = 0
-    """Connections that the relay reset at one of its bounds. The lab caused this, not the server."""
+    """Connections that the relay reset at one of its limits. The lab caused this, not the server."""
     refused_streams: int = 0
-    """Likewise for streams of HTTP/2."""
+    """HTTP/2 streams that the relay reset at one of its limits."""
     unreachable_connections: int = 0
-    """Connections that were reset because the server refused the relay's."""
+    """Connections that were reset because the server refused the relay's own connection."""
     cut_connections: int = 0
     """Connections that were still in use when draining ended."""
     errors: int = 0

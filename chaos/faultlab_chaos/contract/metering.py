@@ -13,12 +13,12 @@ from faultlab_chaos.contract.wire import PodRef
 
 LEASE_S: Final = 10.0
 MAX_SIZES: Final = 16
-"""For one flow and reading. Messages of further sizes count as `OTHER_SIZE`."""
+"""The maximum number of distinct sizes per flow and reading. Further sizes count as `OTHER_SIZE`."""
 
 CONNECT: Final = 0
-"""In place of a size: an attempt to open a TCP connection."""
+"""A special value of `Count.size`: an attempt to open a TCP connection."""
 SCRAPE: Final = -1
-"""In place of a size: an HTTP request for metrics, or its answer."""
+"""A special value of `Count.size`: an HTTP request for metrics, or its response."""
 OTHER_SIZE: Final = -2
 
 
@@ -29,8 +29,10 @@ class ReadMeters(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Count(msgspec.Struct, frozen=True, array_like=True):
-    """The messages of one size and direction. A message is a datagram, or what one side of a TCP connection
-    sent in one go."""
+    """The number of messages of one size and direction.
+
+    A message is a datagram, or the data that one side of a TCP connection sent in one burst.
+    """
 
     sent: bool
     size: int
@@ -44,9 +46,9 @@ class Flow(msgspec.Struct, frozen=True, array_like=True):
     peer: str
     """Empty for the node itself, from which the kubelet's probes come."""
     port: int
-    """The server's port; 0 if that cannot be told from the client's."""
+    """The server's port, or 0 if it cannot be distinguished from the client's."""
     is_client: bool
-    """Whether `port` is the peer's."""
+    """Whether the pod is the client, so that `port` is the peer's port."""
     counts: tuple[Count, ...]
     connections: int = 1
     """How many TCP connections carried these messages; 1 for other protocols."""
@@ -55,13 +57,19 @@ class Flow(msgspec.Struct, frozen=True, array_like=True):
 class MeterReading(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     flows: tuple[Flow, ...] = ()
     is_first: bool = False
-    """The meter has just been started."""
+    """Whether this request started the meter."""
     is_sample: bool = False
-    """The pod was too busy to look at every packet. The counts are estimates, and may lack a small flow."""
+    """Whether the pod was too busy for every packet to be examined.
+
+    The counts are then estimates, and may lack a small flow.
+    """
     problem: str = ""
     """Why the pod has no meter."""
 
 
 class MeterReadings(msgspec.Struct, frozen=True, rename="camel"):
     pods: dict[str, MeterReading]
-    """By the pod's name. Starting a meter takes time, so some pods may only appear in a later answer."""
+    """The readings by pod name.
+
+    Starting a meter takes time, so some pods may only appear in a later response.
+    """

@@ -14,13 +14,13 @@ class Observe(msgspec.Struct, frozen=True, rename="camel"):
     aspect: Aspect
     window_ms: Annotated[int, msgspec.Meta(ge=1, le=10_000)] = 2000
     path: Annotated[str, msgspec.Meta(max_length=1024)] = "/"
-    """For `fileCalls`: a directory, or a shell-style pattern."""
+    """The directory or shell-style pattern that the aspect `fileCalls` observes."""
 
 
 class Observation(msgspec.Struct, frozen=True, rename="camel"):
     running: bool = True
     figures: dict[str, float] = {}
-    """By aspect:
+    """The measurements, whose keys depend on the aspect:
 
     - `activity`: `stoppedShare` of the time; and if the container has a cgroup, `foreignCores` and
       `foreignBytes` of the processes in it that the container's program did not start.

@@ -1,4 +1,4 @@
-"""The operator's `GET /v1/faults/support`: which faults each node can do."""
+"""The operator's `GET /v1/faults/support`: which faults each node supports."""
 
 from typing import Literal
 
@@ -8,7 +8,7 @@ State = Literal["supported", "unsupported", "unknown"]
 
 
 class FaultSupport(msgspec.Struct, frozen=True, rename="camel"):
-    """Whether a node can do one kind of fault, or one variant of it."""
+    """Whether a node supports one kind of fault, or one variant of it."""
 
     kind: str
     variant: str
@@ -23,7 +23,7 @@ class NodeSupport(msgspec.Struct, frozen=True, rename="camel"):
     node: str
     faults: tuple[FaultSupport, ...]
     agent_version: str = ""
-    """Empty, like `kernel`, if no agent answered."""
+    """The agent's version. It is empty, like `kernel`, if no agent responded."""
     kernel: str = ""
     error: str = ""
     """What went wrong with the request to an agent that seems to run."""

@@ -23,21 +23,26 @@ from faultlab_chaos.contract.effects import Port
 from faultlab_chaos.contract.wire import PodRef
 
 BYPASS: Final = b"faultlab-probe "
-"""Network faults leave datagrams with this prefix alone. Partitions drop them like any other."""
+"""The prefix of datagrams that network faults leave alone. Partitions drop them like any other."""
 TEST: Final = b"faultlab-test: "
-"""Followed by a fault's tag and a test's name; see `marking`."""
+"""The prefix of datagrams that test one effect.
+
+A fault's tag and a test's name follow; see `make_marking`.
+"""
 TAG_BYTES: Final = 8
 TEST_NAME_BYTES: Final = 9
 MARKING_BYTES: Final = len(TEST) + TAG_BYTES + TEST_NAME_BYTES
 COVERED: Final = "covered"
-"""A test beside those named after effects: the fault drops the datagram if it covers its edge and port."""
+"""The name of the test that is not named after an effect: the fault drops the datagram if it covers the
+datagram's edge and port.
+"""
 TEST_QUERY_TYPE: Final = 65_350
 """A DNS record type for private use. It marks a query as a test of the fault whose tag begins with its id."""
 PROBE_PORTS: Final = range(65_100, 65_400)
 """The source ports of TCP probes, above those that Linux gives to clients. Faults act on such a connection as
 on any other, but do not count its packets."""
 LOAD_PROBE_PORTS: Final = range(61_000, 62_000)
-"""Likewise for the probes of a load; see `faultlab.contract.probe_ports`, which the agent cannot import."""
+"""The source ports of a load's probes. See `faultlab.contract.probe_ports`, which the agent cannot import."""
 
 MIN_DATAGRAM_BYTES: Final = 64
 MAX_DATAGRAM_BYTES: Final = 1200
@@ -54,6 +59,7 @@ def is_probe_port(port: int) -> bool:
 
 
 def tag_of(injection_id: str) -> bytes:
+    """Returns the short hash by which test datagrams name an injection."""
     return hashlib.blake2s(injection_id.encode(), digest_size=TAG_BYTES).digest()
 
 
@@ -86,10 +92,12 @@ class Receiver(_Message, frozen=True):
 
 class Receivers(_Message, frozen=True):
     receivers: tuple[Receiver, ...]
-    """In the order of the request."""
+    """One receiver for each pod, in the order of the request."""
 
 
 class Train(_Message, frozen=True):
+    """A series of numbered, timestamped datagrams from one pod to one address."""
+
     number: Annotated[int, Meta(ge=0, le=65_535)]
     source: PodRef
     address: str
@@ -98,40 +106,40 @@ class Train(_Message, frozen=True):
     size_bytes: Annotated[int, Meta(ge=MIN_DATAGRAM_BYTES, le=MAX_DATAGRAM_BYTES)] = MIN_DATAGRAM_BYTES
     gap_us: Annotated[int, Meta(ge=0, le=1_000_000)] = 0
     source_port: Port | None = None
-    """May be a port that the pod's own program uses. None: the same as `port`."""
+    """The source port, which the pod's own program may be using. None means the same as `port`."""
     marking: _Marking = b""
-    """Empty: faults treat the datagrams as they treat any traffic."""
+    """A prefix from `make_marking`. Without one, faults treat the datagrams like any other traffic."""
 
 
 class SendTrains(_Message, frozen=True):
     trains: Annotated[tuple[Train, ...], Meta(max_length=16_384)]
-    """Sent one after the other."""
+    """The trains, which are sent one after the other."""
 
 
 class CollectTrains(_Message, frozen=True):
     receivers: Annotated[tuple[str, ...], Meta(max_length=512)]
     wait_ms: _Wait = 0
     expected: dict[int, int] = {}
-    """Train -> datagrams. The wait ends once all of them have arrived."""
+    """The number of datagrams to wait for, by train number. The wait ends once all have arrived."""
 
 
 class Arrival(msgspec.Struct, frozen=True, array_like=True):
     sequence: int
     sent_ns: int
-    """On the wall clock of the sender's node."""
+    """The time of sending, on the wall clock of the sender's node."""
     received_ns: int
-    """On the wall clock of the receiver's node, stamped by its kernel."""
+    """The time of arrival, on the wall clock of the receiver's node, stamped by its kernel."""
     intact: bool = True
 
     @property
     def transit_ms(self) -> float:
-        """Includes the offset between the two nodes' clocks."""
+        """The time from sending to arrival, which includes the offset between the two nodes' clocks."""
         return (self.received_ns - self.sent_ns) / 1e6
 
 
 class Arrivals(_Message, frozen=True):
     trains: dict[int, list[Arrival]]
-    """In the order of arrival."""
+    """The datagrams received, by train number and in the order of arrival."""
 
 
 class Connection(_Message, frozen=True):
@@ -154,27 +162,32 @@ class Handshake(_Message, frozen=True):
 
 
 class Ask(_Message, frozen=True):
-    """A port is asked, from inside the pod, only if one of these containers listens on it."""
+    """A request to find out, from inside a pod, on which ports some of its containers respond.
+
+    A port is tried only if one of these containers listens on it.
+    """
 
     containers: Annotated[tuple[PodRef, ...], Meta(max_length=32)]
-    """Of one pod."""
+    """The containers, which all belong to one pod."""
     address: str
-    """The pod's own."""
+    """The pod's own address."""
     ports: Annotated[tuple[Port, ...], Meta(max_length=32)]
     wait_ms: _Wait
     successor_may_run: bool = False
-    """Answers do not count once any other process listens in the pod: a proxy may have got them from it."""
+    """If true, responses do not count once any other process listens in the pod, because a proxy may have got
+    them from that process.
+    """
 
 
 class Answered(_Message, frozen=True):
     ports: dict[int, PodRef]
-    """The container that answered on each."""
+    """The container that responded on each port."""
 
 
 class Query(_Message, frozen=True):
     pod: PodRef
     name: Annotated[str, Meta(pattern=r"^([-\w]{1,63}(\.[-\w]{1,63})*\.?)?$", max_length=253)] = ""
-    """Empty: the API server's Service, which every cluster has."""
+    """The name to resolve. Empty means the API server's Service, which every cluster has."""
     tests: str = ""
     """The id of the injection that this query tests; empty for an ordinary query."""
 
@@ -191,7 +204,7 @@ class LookUp(_Message, frozen=True):
     pod: PodRef
     names: Annotated[tuple[Annotated[str, Meta(max_length=254)], ...], Meta(max_length=64)]
     wait_ms: _Wait
-    """For all of them. A name server gets half of it for one answer."""
+    """The timeout for all names together. A name server gets half of it for one response."""
 
 
 class Found(_Message, frozen=True):
@@ -201,7 +214,7 @@ class Found(_Message, frozen=True):
 
 class LookedUp(_Message, frozen=True):
     names: tuple[Found, ...]
-    """In the order of the request."""
+    """One result for each name, in the order of the request."""
 
 
 class FindDetours(_Message, frozen=True):
@@ -210,7 +223,10 @@ class FindDetours(_Message, frozen=True):
 
 class Detours(_Message, frozen=True):
     pods: tuple[str, ...]
-    """The names of those that have a shaper's interface. Its rules are always removed before it."""
+    """The names of the pods that have a shaper's interface.
+
+    Its rules are always removed before the interface.
+    """
 
 
 class Fetch(_Message, frozen=True):
@@ -229,7 +245,7 @@ class Fetched(_Message, frozen=True):
     status: int = 0
     headers: tuple[tuple[str, str], ...] = ()
     body: bytes = b""
-    """At most MAX_FETCHED_BYTES of it."""
+    """The response body, truncated to MAX_FETCHED_BYTES."""
 
 
 class WatchConnections(_Message, frozen=True):
@@ -247,9 +263,9 @@ class SeenConnection(_Message, frozen=True):
     answered: bool
     """Whether the peer acknowledged anything within the window."""
     unanswered: bool
-    """Whether it acknowledged nothing, although the pod waited for that."""
+    """Whether the peer acknowledged nothing, although the pod was waiting for an acknowledgement."""
     round_trip_ms: float
-    """The kernel's moving average."""
+    """The kernel's moving average of the round-trip time."""
 
 
 class SeenConnections(_Message, frozen=True):
@@ -260,11 +276,12 @@ class Opened(_Message, frozen=True):
     outcome: ProbeOutcome
     took_ms: float
     is_local: bool = False
-    """The connection ends in the pod that opened it, as when a service mesh redirects it to a proxy."""
+    """Whether the connection ends in the pod that opened it, as when a service mesh redirects it to a proxy.
+    """
 
 
 class Outcomes(_Message, frozen=True):
     outcomes: tuple[ProbeOutcome, ...]
-    """In the order of the request."""
+    """One outcome for each connection or query, in the order of the request."""
     addresses: tuple[str, ...] = ()
-    """For queries: the IPv4 address that each resolved to, or an empty string."""
+    """The IPv4 address to which each DNS query resolved, or an empty string. Connections have none."""

@@ -29,12 +29,15 @@ AGENT_PORT: Final = 7010
 PER_POD_MS: Final = 10
 """How much longer a request for probes may take for each pod that the agent has to enter."""
 MAX_DAMAGE: Final = 128
-"""The longest list of damage; counters go on beyond it."""
+"""The maximum length of a list of damage. The counters keep counting beyond it."""
 MAX_UNFOLLOWED: Final = 8
-"""The most files of one pod that are named as not followed."""
+"""The maximum number of unfollowed files that are named for one pod."""
 MAX_EXTERNAL: Final = 512
 MAX_EXEMPT: Final = 1024
-"""With MAX_EXTERNAL: the longest lists of `ExternalHosts`. The kernel gets them in one message."""
+"""The maximum length of `ExternalHosts.exempt`, as MAX_EXTERNAL is of `networks`.
+
+The kernel gets both lists in one message.
+"""
 
 
 class PodRef(msgspec.Struct, frozen=True, rename="camel"):
@@ -45,8 +48,9 @@ class PodRef(msgspec.Struct, frozen=True, rename="camel"):
     container_id: str
     """The id from the pod's status, with its scheme: `containerd://...`, `embedded://...`."""
     uid: str = ""
-    """The pod's uid. While the container is being restarted it leads to the pod's sandbox, whose network
-    the next container gets; empty: the container alone is looked for."""
+    """The pod's uid. While the container is being restarted, the uid leads to the pod's sandbox, whose
+    network the next container gets. If it is empty, the agent searches only for the container.
+    """
 
 
 class DropRule(msgspec.Struct, frozen=True, rename="camel"):
@@ -56,15 +60,20 @@ class DropRule(msgspec.Struct, frozen=True, rename="camel"):
     sources: tuple[str, ...]
     """IPv4 addresses."""
     ipv6_sources: tuple[str, ...] = ()
-    """IPv6 addresses: apart, since agents of version 0.1.0 refuse a cut with one among `sources`. They cut by
-    IPv4 alone, which the probes show (`ProbeSocket.ipv6`)."""
+    """IPv6 addresses. They are separate because agents of version 0.1.0 refuse them in `sources`.
+
+    Those agents cut only IPv4, which the probes reveal (`ProbeSocket.ipv6`).
+    """
     services: tuple[str, ...] = ()
     """Cluster IPs, from which replies come. Unlike a pod's address, the node may have them too (IPVS)."""
 
 
 class Injection(msgspec.Struct, frozen=True, rename="camel", tag_field="kind"):
-    """The part of a fault that concerns this node's pods. Each type is a struct with a tag of its own, a
-    member of `AnyInjection`, and has an injector (`faultlab_chaos.injectors`)."""
+    """The share of a fault that concerns this node's pods.
+
+    Each type is a struct with a tag of its own, is a member of `AnyInjection`, and has an injector
+    (`faultlab_chaos.injectors`).
+    """
 
     id: str
     """Stable name of the fault, unique in the cluster: `NAMESPACE/NAME/UID`."""
@@ -75,15 +84,19 @@ class PartitionInjection(Injection, frozen=True, tag="partition"):
     """Pods that drop packets from some addresses."""
 
     deaf: tuple[DropRule, ...]
+    """The drop rules."""
 
 
 class Trigger(msgspec.Struct, frozen=True, rename="camel"):
-    """Delays an injection on each pod until its program reaches a named moment for the nth time."""
+    """Delays an injection on each pod until its program reaches the failpoint `moment` for the nth time."""
 
     moment: str
     nth: int = 1
     reached: tuple[str, ...] = ()
-    """Names of the pods that have reached it. After a restart they come under the fault at once."""
+    """The names of the pods that have reached the failpoint.
+
+    After a restart the fault applies to them at once.
+    """
 
 
 class ShapedPod(msgspec.Struct, frozen=True, rename="camel"):
@@ -91,7 +104,7 @@ class ShapedPod(msgspec.Struct, frozen=True, rename="camel"):
     peers: tuple[tuple[str, ...], ...]
     """The addresses of each pod whose packets are affected when they arrive here."""
     services: tuple[tuple[str, ...], ...] = ()
-    """Likewise for each Service; see `DropRule.services`."""
+    """The addresses of each Service whose packets are affected; see `DropRule.services`."""
 
 
 class ExternalHosts(msgspec.Struct, frozen=True, rename="camel"):
@@ -107,42 +120,50 @@ class NetworkInjection(Injection, frozen=True, tag="network"):
 
     pods: tuple[ShapedPod, ...]
     effects: tuple[Effect, ...]
-    """In the order in which a packet meets them."""
+    """The effects, in the order in which they are applied to a packet."""
     ports: tuple[Port, ...] = ()
     """Limits the effects to packets from or to these ports."""
     seed: int = 0
     external: ExternalHosts | None = None
-    """In place of the pods' peers. Agents without the capability `external` ignore it."""
+    """External hosts to affect instead of the pods' peers.
+
+    Agents without the capability `external` ignore this.
+    """
 
 
 class ProcessInjection(Injection, frozen=True, tag="process"):
-    """Containers whose processes are held, or killed."""
+    """Containers whose processes are paused (`held`) or killed."""
 
     held: tuple[PodRef, ...] = ()
     killed: tuple[PodRef, ...] = ()
-    """Containers that are to be gone; what the kubelet starts in their place has another id."""
+    """The containers to kill. A container that the kubelet starts as a replacement has another id."""
     mark: bool = False
     """Delays the pause until one of the target's threads raises SIGWINCH."""
     signal: int = 9
     """The signal sent to the first process of a container to kill it."""
     unseen: bool = False
-    """The runtime does not learn that what was killed has ended, so it starts nothing in its place."""
+    """Whether to hide the kill from the runtime, so that it starts no replacement."""
     trigger: Trigger | None = None
     keeps_down: bool = False
-    """The agent itself pauses what is started in place of `killed`. Older agents ignore this, and not every
-    runtime allows it, so known successors are listed in `held` as well."""
+    """Whether the agent itself pauses the replacements of `killed`.
+
+    Older agents ignore this, and not every runtime allows it, so known successors are listed in `held` as
+    well.
+    """
 
 
 class ClockInjection(Injection, frozen=True, tag="clock"):
-    """Containers whose clocks are shifted. Monotonic clocks never run back, also not when it ends: what they
-    have gained they keep."""
+    """Containers whose clocks are shifted.
+
+    Monotonic clocks never run backwards, even when the injection ends: they keep the time that they gained.
+    """
 
     pods: tuple[PodRef, ...]
     wall: bool = True
     monotonic: bool = False
     jump_ms: int = 0
     drift_ppm: int = 0
-    """The drift rate of the clocks; -1,000,000: frozen."""
+    """The drift rate of the clocks. -1,000,000 freezes them."""
     trigger: Trigger | None = None
 
 
@@ -167,9 +188,9 @@ class DiskInjection(TracedInjection, frozen=True, tag="disk"):
     every_ms: int = 0
     """The interval at which more bits are flipped; 0 for once."""
     volumes: dict[str, tuple[str, ...]] = {}
-    """By pod name, the mount points under which bits may be flipped."""
+    """The mount points under which bits may be flipped, by pod name."""
     flipped: dict[str, int] = {}
-    """By pod name, the bits flipped so far, so that a restarted agent does not start over."""
+    """The number of bits flipped so far, by pod name, so that a restarted agent does not start over."""
     seed: int = 0
 
 
@@ -185,7 +206,7 @@ class StressInjection(TracedInjection, frozen=True, tag="stress"):
 
 
 class LieInjection(Injection, frozen=True, tag="lie"):
-    """Members of the lab's own that are ordered to lie."""
+    """Members of the lab's own systems that are ordered to lie."""
 
     pods: tuple[PodRef, ...]
     lie: str
@@ -222,8 +243,11 @@ AnyInjection: TypeAlias = (
     | LieInjection
     | HttpInjection
 )
-"""All types: `A | B`. An agent refuses a request with one that it does not know, so the operator asks for its
-capabilities first."""
+"""The union of all injection types.
+
+An agent refuses a request with a type that it does not know, so the operator reads the agent's capabilities
+first.
+"""
 
 
 class WantedInjections(msgspec.Struct, frozen=True, rename="camel"):
@@ -232,9 +256,11 @@ class WantedInjections(msgspec.Struct, frozen=True, rename="camel"):
     owner: str
     injections: tuple[AnyInjection, ...]
     valid_until_ms: int = 0
-    """The request's expiry on the agent's clock (`InjectionsStatus.clock_ms`); 0: always. A request that was
-    delayed beyond it gets 409: its sender has given up, and the fault would be active without any status
-    showing it."""
+    """The request's expiry on the agent's clock (`InjectionsStatus.clock_ms`), or 0 for none.
+
+    A request that is delayed beyond it gets 409: its sender has given up, and the fault would be active
+    without any status showing it.
+    """
 
 
 class Damage(msgspec.Struct, frozen=True, rename="camel"):
@@ -257,7 +283,10 @@ class UnfollowedFile(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class RelayReport(msgspec.Struct, frozen=True, rename="camel"):
-    """What an `HttpInjection` has met on one pod. `http.RuleCounts` explains the counts of requests."""
+    """What the relay of an `HttpInjection` observed on one pod.
+
+    `http.RuleCounts` explains the request counts.
+    """
 
     port: int
     listening: bool = False
@@ -273,11 +302,11 @@ class RelayReport(msgspec.Struct, frozen=True, rename="camel"):
     ended_connections: int = 0
     """Connections that were older than the relay, and were ended."""
     ended_in_use: int = 0
-    """Those of them that may have carried a request."""
+    """The number of ended connections that may have carried a request."""
     direct_connections: int = 0
-    """Connections that the server holds without the relay now."""
+    """The server's current connections that bypass the relay."""
     bypassed_bytes: int = 0
-    """What the server has received on such connections."""
+    """The bytes that the server has received on connections that bypass the relay."""
     broken_connections: int = 0
     """Connections and streams that the relay reset although no rule asked for it."""
     cpu_percent: int = 0
@@ -309,16 +338,22 @@ class InjectionState(msgspec.Struct, frozen=True, rename="camel"):
 class InjectionsStatus(msgspec.Struct, frozen=True, rename="camel"):
     injections: tuple[InjectionState, ...]
     clock_ms: int = 0
-    """The agent's monotonic clock as it answered; another node's has nothing to do with it."""
+    """The agent's monotonic clock at the time of the response.
+
+    It is unrelated to the clocks of other nodes.
+    """
     ended: tuple[InjectionState, ...] = ()
-    """The final counters of injections that ended recently. A `message` says what is left of one."""
+    """The final counters of injections that ended recently.
+
+    A `message` describes what an injection left behind.
+    """
 
 
 class Leftover(msgspec.Struct, frozen=True, rename="camel"):
     """A trace of a fault that belongs to no active injection."""
 
     container_id: str
-    """Where it was found; empty for the node itself."""
+    """The container in which it was found, or empty for the node itself."""
     description: str
 
 
@@ -344,7 +379,7 @@ class ReadCounters(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Counter(msgspec.Struct, rename="camel"):
-    """The packets that met one effect."""
+    """Counts the packets that passed through one effect (`seen`), and those that it affected (`hit`)."""
 
     seen: int = 0
     hit: int = 0
@@ -372,7 +407,10 @@ class ProbeSocket(msgspec.Struct, frozen=True, rename="camel"):
     socket_id: str
     error: str = ""
     ipv6: bool = False
-    """Whether it listens on IPv6 as well as IPv4. Agents of version 0.1.0 do not say so: theirs does not."""
+    """Whether the socket listens on IPv6 as well as IPv4.
+
+    Agents of version 0.1.0 omit this, and use only IPv4.
+    """
 
 
 class OpenedProbes(msgspec.Struct, frozen=True, rename="camel"):
@@ -393,10 +431,10 @@ class SendProbes(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class SentProbes(msgspec.Struct, frozen=True, rename="camel"):
-    """A datagram that a cut swallows was sent all the same; here are those that could not even be sent."""
+    """The datagrams that could not be sent. A datagram that a partition drops still counts as sent."""
 
     errors: dict[str, str] = {}
-    """Nonce -> why it was not sent: such a probe proves nothing."""
+    """The reason for each nonce that was not sent. Such a probe proves nothing."""
 
 
 class CollectProbes(msgspec.Struct, frozen=True, rename="camel"):
@@ -409,7 +447,7 @@ class CollectProbes(msgspec.Struct, frozen=True, rename="camel"):
 
 class CollectedProbes(msgspec.Struct, frozen=True, rename="camel"):
     received: dict[str, tuple[str, ...]]
-    """socket id -> nonces. A socket that is not open (any more) is left out: that proves nothing."""
+    """The nonces received, by socket id. A socket that is not open is omitted, which proves nothing."""
 
 
 class Capability(msgspec.Struct, frozen=True, rename="camel"):
@@ -417,7 +455,7 @@ class Capability(msgspec.Struct, frozen=True, rename="camel"):
     available: bool
     message: str = ""
     remedy: str = ""
-    """What to do about a missing one. Agents before version 0.3.0 do not say."""
+    """What to do if the capability is missing. Agents before version 0.3.0 omit this."""
 
 
 class Capabilities(msgspec.Struct, frozen=True, rename="camel"):

@@ -1,6 +1,6 @@
-"""The agent's fault injectors, with each type of injection a folder here and a line in INJECTORS.
+"""The agent's fault injectors. Each type of injection has a folder here and a line in INJECTORS.
 
-`contract.Injector` is what the agent's other modules may know of one; they ask the table.
+The agent's other modules find injectors in that table, and use only the interface `contract.Injector`.
 """
 
 from typing import Any, Final

@@ -5,9 +5,10 @@ from ipaddress import IPv6Address, ip_address
 
 
 def why_protected(source: str, *, of_service: bool = False) -> str:
-    """Returns the reason why packets from this address must be left alone; empty for a pod's address.
+    """Returns why no fault may touch packets from this address, or an empty string if a fault may.
 
-    kube-proxy in IPVS mode gives the node the address of every Service, but the node sends nothing from it.
+    `is_service` skips the test for the node's own addresses: kube-proxy in IPVS mode gives the node the
+    address of every Service, but the node sends nothing from it.
     """
     try:
         address = ip_address(source)
@@ -28,11 +29,11 @@ def why_protected(source: str, *, of_service: bool = False) -> str:
 
 
 def _is_own_address(address: str) -> bool:
-    """Asks the routing table; connecting a datagram socket sends nothing."""
+    """Returns whether the address belongs to this node, according to the routing table. Sends no packet."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
-        with socket.socket(family, socket.SOCK_DGRAM) as asked:
-            asked.connect((address, 9))
-            return ip_address(asked.getsockname()[0]) == ip_address(address)
+        with socket.socket(family, socket.SOCK_DGRAM) as probe_socket:
+            probe_socket.connect((address, 9))
+            return ip_address(probe_socket.getsockname()[0]) == ip_address(address)
     except OSError:
         return False  # No route, or a kernel without this family: then it is not the node's address.

@@ -1,7 +1,8 @@
-"""The interface between the agent's general modules and an injector: all that they know of one.
+"""The interface through which the agent's general modules use an injector.
 
-An injector makes one type of injection (a struct of `contract.wire`) on its node, and ensures that none
-outlives its lease, even if the agent dies: the kernel ends it, or the end of the process that holds it does.
+An injector applies one type of injection (a struct of `contract.wire`) on its node. It ensures that no
+injection outlives its lease, even if the agent dies: either the kernel ends the injection, or it ends with
+the process that maintains it.
 """
 
 from collections.abc import Callable, Sequence
@@ -14,16 +15,21 @@ InjectionT = TypeVar("InjectionT", bound=Injection, contravariant=True)
 
 
 class CapabilityCheck(NamedTuple):
-    """Something that the node must be able to do, and how to find out whether it is."""
+    """A capability that a node needs, with a test for it."""
 
     purpose: str
     attempt: Callable[[], None]
-    """Called in a thread and a network of its own, which end with it. Where the node cannot, it raises
-    ChaosError, OSError or pyroute2's NetlinkError."""
+    """The test, which runs in a throwaway thread and network.
+
+    If the node lacks the capability, it raises ChaosError, OSError or pyroute2's NetlinkError.
+    """
     remedy: str = ""
-    """What a node needs for it, as advice. Leave it empty if the attempt's error gives the advice."""
+    """Advice on how to give a node the capability. Leave it empty if the attempt's error gives the advice."""
     modules: tuple[str, ...] = ()
-    """The kernel modules that it needs. If the kernel is built without one, a failure says so instead."""
+    """The kernel modules that the capability needs.
+
+    If the kernel was built without one, a failure reports that instead.
+    """
 
 
 ALLOW_PTRACE: Final = (
@@ -34,15 +40,16 @@ ALLOW_PTRACE: Final = (
 
 
 Trial = CapabilityCheck
-"""The name in earlier releases."""
+"""The name of `CapabilityCheck` in earlier releases."""
 
 
 class Injector(Protocol[InjectionT]):
-    """One type of injection on one node: a folder beside this module, and a line in `INJECTORS`.
+    """Applies one type of injection on one node. Each has a folder beside this module, and a line in
+    `INJECTORS`.
 
-    All methods block, and one thread calls them for all types: a slow one would let the leases of the others
-    run out. Pods that are not here, and what the kernel refuses, are reported in an injection's state and not
-    raised: the others must still be applied.
+    All methods block, and one thread calls them for all types, so a slow injector would let the leases of the
+    others run out. A missing pod or a refusal by the kernel is reported in the injection's state and not
+    raised, because the other injections must still be applied.
     """
 
     capability_checks: ClassVar[dict[str, CapabilityCheck]]
@@ -51,24 +58,35 @@ class Injector(Protocol[InjectionT]):
     def __init__(self, finder: ContainerFinder) -> None: ...
 
     def check(self, injection: InjectionT) -> None:
-        """Raises RequestRefused for one beyond a bound: then nothing of the whole request is done."""
+        """Raises RequestRefused if the injection exceeds a limit.
+
+        Nothing in the whole request is then applied.
+        """
 
     def apply(self, owner: str, injections: Sequence[InjectionT]) -> list[InjectionState]:
-        """Makes what this owner has here exactly `injections`: begins, renews, changes, ends. Asked each
-        second for as long as the owner wants anything."""
+        """Starts, renews, changes and ends this owner's injections so that they match `injections`.
+
+        Returns the state of each injection on each pod. Called each second for as long as the owner wants any
+        injection.
+        """
 
     def active(self) -> list[InjectionState]:
         """Returns all owners' active injections as the kernel reports them, not as requested."""
 
     def tidy(self) -> None:
-        """Called before anything else and then each second: takes up what an earlier agent left active, and
-        clears away what ended by itself."""
+        """Adopts what an earlier agent left active, and cleans up injections that have expired.
+
+        Called before any other method, and then each second.
+        """
 
     def undo(self) -> None:
-        """Ends everything, of all owners."""
+        """Ends all injections of all owners."""
 
     def close(self) -> None:
-        """Nothing is called afterwards. Active injections expire with their leases."""
+        """Releases the injector's resources; no method is called afterwards.
+
+        Active injections expire with their leases.
+        """
 
 
 def active_injections(injector: Injector[Any]) -> list[InjectionState]:
@@ -88,8 +106,10 @@ class FindsLeftovers(Protocol):
     """An optional method of an injector, for `faultlab doctor --faults`."""
 
     def leftovers(self) -> list[Leftover]:
-        """Searches the node, not the injector's memory, for traces that belong to no active injection.
-        Changes nothing."""
+        """Searches the node itself for traces of faults that belong to no active injection.
+
+        Changes nothing.
+        """
 
 
 @runtime_checkable
@@ -97,12 +117,12 @@ class KeepsResults(Protocol):
     """An optional method of an injector whose last measurements matter."""
 
     def ended(self) -> list[InjectionState]:
-        """See `InjectionsStatus.ended`."""
+        """Returns the final states of injections that ended recently; see `InjectionsStatus.ended`."""
 
 
 @runtime_checkable
 class CountsPackets(Protocol):
-    """An optional method of an injector."""
+    """An optional method of an injector that counts the packets it affects."""
 
     def counters(self, injection_id: str) -> Counters | None:
-        """Returns None for an injection that it does not know."""
+        """Returns the injection's packet counters, or None if this injector does not know the injection."""

@@ -27,7 +27,10 @@ from faultlab_chaos.netlink import (
 
 PREROUTING: Final = 0
 BEFORE_CONNTRACK: Final = -350
-"""Conntrack hooks at -200, the raw table at -300: packets of established connections pass here too."""
+"""The chain's priority.
+
+Conntrack hooks at -200 and the raw table at -300, so packets of established connections pass here too.
+"""
 _SUBSYSTEM: Final = 10
 _BATCH_BEGIN, _BATCH_END = 0x10, 0x11
 _NEW_TABLE, _GET_TABLE, _DELETE_TABLE, _NEW_CHAIN, _NEW_RULE = 0, 1, 2, 3, 6
@@ -41,7 +44,7 @@ _ELEMENTS, _ELEMENT_KEY, _ELEMENT_TIMEOUT, _ELEMENT_EXPIRATION = 3, 1, 4, 5
 _LIST_ITEM, _DATA_VALUE, _DATA_VERDICT = 1, 1, 2
 _HAS_TIMEOUTS: Final = 0x10
 _COMMENT: Final = 7
-"""The type of a set's comment among its user data, as libnftnl has it."""
+"""The type of a set's comment within its user data, as libnftnl defines it."""
 _VERDICT_REGISTER, _REGISTER = 0, 1
 _HEADER: Final = struct.Struct("!BBH")
 _ACCEPT: Final = 1
@@ -49,7 +52,7 @@ _DROP: Final = 0
 _NETWORK_HEADER: Final = 1
 _COMMENT_MAX_BYTES: Final = 250
 _CACHED_ADDRESSES: Final = 4096
-"""The same addresses go to many pods, every second."""
+"""The size of the address caches. The same addresses go to many pods, every second."""
 _ANY_FAMILY: Final = 0
 _EQUAL: Final = 0
 _AT_MOST: Final = 3
@@ -62,7 +65,7 @@ _NEIGHBOUR_ADVERTISEMENT: Final = 136
 
 
 class Family(NamedTuple):
-    """IPv4 or IPv6, and where a packet of it has its source."""
+    """An address family, IPv4 or IPv6, with the position of the source address in its packets."""
 
     protocol: int
     address_family: socket.AddressFamily
@@ -84,7 +87,10 @@ class Table(NamedTuple):
 
 
 class Kernel:
-    """nftables of the network namespace in which it was opened. Its methods raise KernelRefused."""
+    """A connection to nftables in the network namespace where it was opened.
+
+    Its methods raise KernelRefused.
+    """
 
     def __init__(self) -> None:
         try:
@@ -93,7 +99,10 @@ class Kernel:
             raise KernelRefused(f"no netfilter netlink here: {error.strerror}", error.errno or 0) from error
 
     def commit(self, messages: Sequence[Message]) -> None:
-        """All of them or none. The error has the errno of the first that failed."""
+        """Applies all messages atomically.
+
+        On failure, the error has the errno of the first message that failed.
+        """
         mark = _HEADER.pack(0, 0, _SUBSYSTEM)
         try:
             self._netlink.request([Message(_BATCH_BEGIN, mark, 0), *messages, Message(_BATCH_END, mark, 0)])
@@ -101,25 +110,30 @@ class Kernel:
             raise _refused(error) from error
 
     def tables(self) -> set[Table]:
-        """All tables of IPv4 and of IPv6."""
+        """Returns all IPv4 and IPv6 tables."""
         return {table for table, _ in self._dump(_GET_TABLE, _ANY_FAMILY)}
 
     def set_comments(self, set_name: str) -> dict[Table, bytes]:
-        """Table -> the comment of its set of that name (empty where there is none)."""
-        comments = {}
-        for table, found in self._dump(_GET_SET, _ANY_FAMILY):
-            if _text(found[_SET_NAME]) == set_name:
-                data = found.get(_SET_USER_DATA, b"")
+        """Returns the comment of the set with this name in each table, or empty bytes if the set has no
+        comment.
+        """
+        comments: dict[Table, bytes] = {}
+        for table, fields in self._dump(_GET_SET, _ANY_FAMILY):
+            if _text(fields[_SET_NAME]) == set_name:
+                data = fields.get(_SET_USER_DATA, b"")
                 has_comment = len(data) > 2 and data[0] == _COMMENT
                 comments[table] = data[2 : 2 + data[1]].rstrip(b"\0") if has_comment else b""
         return comments
 
     def elements(self, table: Table, set_name: str) -> dict[str, int]:
-        """Address -> milliseconds until it times out. Raises KernelRefused if there is no such set."""
+        """Returns the milliseconds until each address in a set times out.
+
+        Raises KernelRefused without such a set.
+        """
         query = attribute(_TABLE, table.name) + attribute(_SET_NAME, set_name)
-        remaining = {}
-        for _, part in self._dump(_GET_ELEMENTS, table.family.protocol, query):
-            for _, element in attributes_of(part.get(_ELEMENTS, b"")):
+        remaining: dict[str, int] = {}
+        for _, chunk in self._dump(_GET_ELEMENTS, table.family.protocol, query):
+            for _, element in attributes_of(chunk.get(_ELEMENTS, b"")):
                 fields = dict(attributes_of(element))
                 address = _address(table.family.address_family, fields[_ELEMENT_KEY])
                 remaining[address] = int.from_bytes(fields.get(_ELEMENT_EXPIRATION, b""))
@@ -134,7 +148,7 @@ class Kernel:
             entries = self._netlink.dump(_SUBSYSTEM << 8 | kind, _HEADER.pack(protocol, 0, 0) + query)
         except OSError as error:
             raise _refused(error) from error
-        found = []
+        found: list[tuple[Table, dict[int, bytes]]] = []
         for entry in entries:
             if entry[0] in _FAMILIES:
                 fields = dict(attributes_of(entry[_HEADER.size :]))
@@ -159,7 +173,7 @@ def delete_table(table: Table) -> Message:
 
 
 def add_arrival_chain(table: Table, name: str) -> Message:
-    """A base chain that sees every packet that arrives in the namespace, before conntrack does."""
+    """Adds a base chain that sees every packet that arrives in the namespace, before conntrack does."""
     return _message(
         table,
         _NEW_CHAIN,
@@ -172,7 +186,7 @@ def add_arrival_chain(table: Table, name: str) -> Message:
 
 
 def add_address_set(table: Table, name: str, comment: bytes) -> Message:
-    """A set of addresses, each with its own timeout. A comment that is too long is left out."""
+    """Adds a set of addresses, each with its own timeout. A comment that is too long is left out."""
     attributes = [
         attribute(_SET_NAME, name),
         _number(_SET_ID, 1),
@@ -186,9 +200,10 @@ def add_address_set(table: Table, name: str, comment: bytes) -> Message:
 
 
 def add_neighbour_rule(table: Table, chain: str) -> Message:
-    """`icmpv6 type 135-136 accept`: neighbour discovery, IPv6's ARP, which tables of IPv4 do not see either.
+    """Adds the rule `icmpv6 type 135-136 accept` for neighbour discovery, which is IPv6's ARP.
 
-    Without it who does not hear a neighbour could not send to it: a one-way cut would go both ways.
+    IPv4 tables do not see ARP either. Without this rule, a pod that drops a neighbour's packets could not
+    send to that neighbour, so a one-way cut would go both ways.
     """
     return _rule(
         table,
@@ -205,14 +220,14 @@ def add_neighbour_rule(table: Table, chain: str) -> Message:
 
 
 def add_drop_rule(table: Table, chain: str, set_name: str) -> Message:
-    """`ip saddr @set drop`, or `ip6`."""
+    """Adds the rule `ip saddr @set drop`, or its `ip6` equivalent."""
     load_source = _load(table.family.source_offset_bytes, table.family.address_bytes)
     look_up = _expression("lookup", attribute(1, set_name), _number(2, _REGISTER))
     return _rule(table, chain, [load_source, look_up, _decide(_DROP)])
 
 
 def flush_set(table: Table, name: str) -> Message:
-    """Takes every element out; an empty set is no error."""
+    """Removes all elements of a set. An empty set is no error."""
     return _message(table, _DELETE_ELEMENTS, 0, attribute(_SET_NAME, name))
 
 
@@ -234,13 +249,13 @@ def _address(family: socket.AddressFamily, key: bytes) -> str:
 
 
 def _load(offset_bytes: int, length_bytes: int) -> bytes:
-    """A part of the network header into the register."""
-    part = _number(2, _NETWORK_HEADER), _number(3, offset_bytes), _number(4, length_bytes)
-    return _expression("payload", _number(1, _REGISTER), *part)
+    """Returns an expression that loads bytes of the network header into the register."""
+    location = _number(2, _NETWORK_HEADER), _number(3, offset_bytes), _number(4, length_bytes)
+    return _expression("payload", _number(1, _REGISTER), *location)
 
 
 def _compare(how: int, byte: int) -> bytes:
-    """Goes on with the rule if the register compares so."""
+    """Returns an expression that continues the rule only if comparing the register with `byte` succeeds."""
     with_byte = nested(3, attribute(_DATA_VALUE, bytes([byte])))
     return _expression("cmp", _number(1, _REGISTER), _number(2, how), with_byte)
 

@@ -19,7 +19,11 @@ NAME: Final = "trial".ljust(MAX_NAME_LENGTH, "-")
 POD: Final = PodRef(NAME, "trial", NAME)
 LEASE_MS: Final = MAX_LEASE_MS
 TIMEOUT_S: Final = 15.0
-"""A check's result is kept for the agent's lifetime, so a busy moment must not fail it."""
+"""The timeout of a check.
+
+It is long because the result is kept for the agent's lifetime, so a briefly busy node must not fail the
+check.
+"""
 
 _PROGRAM: Final = """
 import sys, time
@@ -37,7 +41,9 @@ _InjectionT = TypeVar("_InjectionT", bound=Injection)
 
 
 class Subject(ContainerFinder):
-    """Finds every pod in the one process."""
+    """The test process of a capability check, posing as a `ContainerFinder` that maps every pod to that
+    process.
+    """
 
     def __init__(self, process: "subprocess.Popen[bytes]") -> None:
         super().__init__(())
@@ -55,22 +61,22 @@ class Subject(ContainerFinder):
         return float(self._ask(b"\n")) - time.time()
 
     def read_error(self) -> int:
-        """Has the process read a file, and returns the errno or 0. Raises KernelRefused or OSError."""
+        """Makes the process read a file, and returns the errno or 0. Raises KernelRefused or OSError."""
         return int(self._ask(b"read\n"))
 
     def _ask(self, line: bytes) -> bytes:
         assert self.process.stdin is not None
         assert self.process.stdout is not None
         self.process.stdin.write(line)
-        answer = self.process.stdout.readline()
-        if not answer:
+        reply = self.process.stdout.readline()
+        if not reply:
             raise KernelRefused("the test process did not survive the fault")
-        return answer
+        return reply
 
 
 @contextmanager
 def running_subject() -> Iterator[Subject]:
-    """Started in the calling thread's network namespace, and killed afterwards."""
+    """Runs a test process in the calling thread's network namespace, and kills it after the block."""
     command = [sys.executable, "-ISc", _PROGRAM]
     with subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         try:
@@ -96,7 +102,10 @@ def injected(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterato
 
 @contextmanager
 def measured(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterator[None]:
-    """Like `injected`, for a fault that shows only in what the process does inside the block."""
+    """Injects a fault, runs the block, waits until the fault's effect has been measured, and heals it.
+
+    Use it for a fault that shows only in what the process does inside the block. Raises ChaosError.
+    """
     injector.check(injection)
     try:
         _require(injector.apply(NAME, [injection]))

@@ -37,7 +37,7 @@ def container_only(pod: PodRef) -> PodRef:
 
 
 def check_trigger(trigger: Trigger | None) -> None:
-    """Raises RequestRefused."""
+    """Raises RequestRefused if the trigger's failpoint name or count is invalid."""
     if trigger is not None and (trigger.nth < 1 or not 0 < len(trigger.moment) <= MAX_MOMENT_LENGTH):
         raise RequestRefused(
             f"a trigger needs a moment of 1 to {MAX_MOMENT_LENGTH} characters and an nth of 1 or more"
@@ -45,13 +45,13 @@ def check_trigger(trigger: Trigger | None) -> None:
 
 
 def pending(trigger: Trigger | None, pod: PodRef) -> Trigger | None:
-    """Returns the trigger unless the pod has already reached it."""
+    """Returns the trigger, or None if there is none or the pod has already reached it."""
     return None if trigger is None or pod.name in trigger.reached else trigger
 
 
 @dataclass
 class _Target:
-    """One injection on one pod, through all restarts of its container."""
+    """One injection on one pod, across all restarts of its container."""
 
     pod: PodRef
     until: float = 0.0
@@ -61,22 +61,23 @@ class _Target:
     effect: str = ""
     error: str = ""
     earlier: Report = field(default_factory=lambda: Report("its container is not running"))
-    """The sum of the holds that have ended."""
+    """The combined report of the attachments that have ended."""
     series: int = field(default_factory=lambda: time.time_ns() // 1_000_000)
 
     @property
     def total(self) -> Report:
+        """The combined report of all attachments, including the current one."""
         if self.hold is None:
             return self.earlier
-        earlier, now = self.earlier, self.hold.report
+        earlier, current = self.earlier, self.hold.report
         counters = Counter(earlier.counters)
-        counters.update(now.counters)
+        counters.update(current.counters)
         return Report(
-            earlier.problem and now.problem,
-            earlier.reached_unix_ns or now.reached_unix_ns,
+            earlier.problem and current.problem,
+            earlier.reached_unix_ns or current.reached_unix_ns,
             dict(counters),
-            (earlier.damage + now.damage)[:MAX_DAMAGE],
-            unfollowed=list(dict.fromkeys(earlier.unfollowed + now.unfollowed))[:MAX_UNFOLLOWED],
+            (earlier.damage + current.damage)[:MAX_DAMAGE],
+            unfollowed=list(dict.fromkeys(earlier.unfollowed + current.unfollowed))[:MAX_UNFOLLOWED],
         )
 
     def release(self) -> None:
@@ -86,27 +87,37 @@ class _Target:
 
 
 class TracedInjector(Generic[InjectionT]):
-    """See `Injector`. A subclass checks its requests and chooses the effect."""
+    """The base of injectors that use a tracer.
+
+    Implements `Injector`; a subclass checks its requests and chooses the effect.
+    """
 
     def __init__(self, finder: ContainerFinder, timeout_s: float | None = None) -> None:
         """`timeout_s` replaces the short timeouts that keep other faults' leases from running out."""
         self._finder = finder
         self._holder = Holder(timeout_s)
         self._targets: dict[tuple[str, str, str], _Target] = {}
-        """By owner, injection and pod name."""
+        """The targets by owner, injection id and pod name."""
 
     def effect(
         self, injection: InjectionT, pod: PodRef, container: Container, earlier: Report, /
     ) -> EffectRequest:
-        """Chooses the effect; `earlier` is what it has done to the pod so far. Raises ChaosError."""
+        """Returns the name and settings of the tracer effect for one pod. Raises ChaosError.
+
+        `earlier` reports what the injection has done to the pod so far.
+        """
         raise NotImplementedError
 
     def probe(self, injection: InjectionT, container: Container) -> None:
-        """May provoke the container into showing an effect that is not proven yet."""
+        """Optionally provokes the container into showing an effect that has not been measured yet."""
 
     def containers_under(self, effect: str) -> list[Container]:
         """Returns the containers in which this effect is active or armed."""
-        return [each.hold.container for each in self._targets.values() if each.hold and each.effect == effect]
+        return [
+            target.hold.container
+            for target in self._targets.values()
+            if target.hold and target.effect == effect
+        ]
 
     def check(self, injection: InjectionT) -> None:
         check_count(f"pods of {injection.id}", len(injection.pods), MAX_PODS)
@@ -115,13 +126,16 @@ class TracedInjector(Generic[InjectionT]):
             check_pod(pod)
 
     def apply(self, owner: str, injections: Sequence[InjectionT]) -> list[InjectionState]:
-        wanted = {(owner, each.id, pod.name): (each, pod) for each in injections for pod in each.pods}
+        wanted: dict[tuple[str, str, str], tuple[InjectionT, PodRef]] = {}
+        for injection in injections:
+            for pod in injection.pods:
+                wanted[owner, injection.id, pod.name] = (injection, pod)
         for key, target in self._targets.items():
             if key[0] == owner and key not in wanted:
                 target.until = min(target.until, time.monotonic())
         self._release_expired()
         found = self._finder.find({container_only(pod) for _, pod in wanted.values()})
-        states = []
+        states: list[InjectionState] = []
         for key, (injection, pod) in wanted.items():
             if key not in self._targets or self._targets[key].ended:  # The next round has the same id.
                 self._targets[key] = _Target(pod)
@@ -132,12 +146,20 @@ class TracedInjector(Generic[InjectionT]):
         return states
 
     def active(self) -> list[InjectionState]:
-        """An injection counts as applied once its effect has been measured."""
-        now, states = time.monotonic(), []
+        """Returns the states of unexpired injections.
+
+        Each counts as applied once its effect has been measured.
+        """
+        now = time.monotonic()
+        states: list[InjectionState] = []
         for key, target in self._targets.items():
             if target.until > now:
-                lost = target.hold is not None and target.hold.ended and not target.hold.report.ended
-                problem = target.error or ("its tracer was killed" if lost else target.total.problem)
+                is_tracer_lost = (
+                    target.hold is not None and target.hold.ended and not target.hold.report.ended
+                )
+                problem = target.error or (
+                    "its tracer was killed" if is_tracer_lost else target.total.problem
+                )
                 states.append(_state(key, target, problem, int((target.until - now) * 1000)))
         return states
 
@@ -172,9 +194,10 @@ class TracedInjector(Generic[InjectionT]):
     def _maintain(
         self, injection: InjectionT, target: _Target, container: Container | ContainerNotFound
     ) -> str:
-        """Starts or renews the effect. Returns why that failed; empty if it did not."""
+        """Starts or renews the effect. Returns the reason for a failure, or an empty string on success."""
         if isinstance(container, ContainerNotFound):
-            # The fault itself may have crashed it. The hold ends once its worker has dealt with the exit.
+            # The fault itself may have crashed the container. The attachment ends once its worker has handled
+            # the exit.
             return "" if target.container else str(container)
         if target.hold is not None and (target.hold.ended or target.hold.container != container):
             target.release()

@@ -1,6 +1,6 @@
-"""Turns a pod's packets into counts of messages, by peer, port, direction and size. Pure.
+"""Turns a pod's packets into counts of messages, by peer, port, direction and size. Does no I/O.
 
-Of a payload it only looks at whether it begins a request for metrics, and it keeps none.
+It keeps no payload, and inspects a payload only to see whether it begins a request for metrics.
 """
 
 import re
@@ -20,7 +20,7 @@ ONE_GO_S: Final = 0.1
 """Segments within this time are one message, unless the other side speaks in between. Headers and body often
 travel apart, by as much as a delayed acknowledgement."""
 MAX_CONNECTIONS: Final = 1024
-"""Beyond that, the connection that has been silent longest is forgotten."""
+"""The maximum number of tracked connections. Beyond it, the one that has been silent longest is forgotten."""
 _EPHEMERAL: Final = range(32_768, 65_536)
 _DNS: Final = 53
 _ACK: Final = 0x10
@@ -48,17 +48,20 @@ class FlowCounts:
 class _Connection:
     flow: FlowKey
     ends: dict[bool, int] = field(default_factory=dict)
-    """For each direction, the sequence number after the last byte that was counted."""
+    """The sequence number after the last counted byte, by whether the pod sent it."""
     sent: bool = False
     began_s: float = 0.0
     size: int = 0
-    """With `sent` and `began_s`: the message that may still grow."""
+    """The size of the current message, which may still grow.
+
+    `sent` and `began_s` describe the same message.
+    """
     scraper: bool | None = None
-    """During a scrape, whether it was the pod that asked."""
+    """Whether the pod sent the request of the current metrics scrape. None outside a scrape."""
 
 
 class MessageCounter:
-    """For one pod. The TCP connections of the lab's probes are left out."""
+    """Counts the messages of one pod, except on the TCP connections of the lab's probes."""
 
     def __init__(self) -> None:
         self._connections: dict[tuple[bytes, int, int], _Connection] = {}
@@ -91,15 +94,16 @@ class MessageCounter:
             self._note(FlowKey(address, 0, False), packet.sent, max(packet.length - start, 1))
             return
         source, target = _PORTS.unpack_from(head, start)
-        own, other = (source, target) if packet.sent else (target, source)
-        if other == _DNS:
+        own_port, peer_port = (source, target) if packet.sent else (target, source)
+        if peer_port == _DNS:
             return  # A lookup only accompanies other traffic.
         if protocol == socket.IPPROTO_UDP:
-            self._note(_flow_of(address, own, other), packet.sent, max(packet.length - start - 8, 1))
-        elif not (traffic.is_probe_port(own) or traffic.is_probe_port(other)):
-            self._add_segment(packet, start, (address, own, other))
+            self._note(_flow_of(address, own_port, peer_port), packet.sent, max(packet.length - start - 8, 1))
+        elif not (traffic.is_probe_port(own_port) or traffic.is_probe_port(peer_port)):
+            self._add_segment(packet, start, (address, own_port, peer_port))
 
     def _add_segment(self, packet: Packet, start: int, ends: tuple[bytes, int, int]) -> None:
+        """Adds a TCP segment to its connection's current message. `start` is the offset of the TCP header."""
         sequence, header_words, flags = _TCP.unpack_from(packet.head, start)
         payload_at = start + (header_words >> 4) * 4
         connection = self._connection(ends)
@@ -110,8 +114,8 @@ class MessageCounter:
             return
         size = packet.length - payload_at
         end = (sequence + size) % 2**32
-        beyond = (end - connection.ends.get(packet.sent, sequence)) % 2**32
-        if size <= 0 or not 0 < beyond < 2**31:
+        new_bytes = (end - connection.ends.get(packet.sent, sequence)) % 2**32
+        if size <= 0 or not 0 < new_bytes < 2**31:
             return  # A retransmission.
         connection.ends[packet.sent] = end
         if connection.sent != packet.sent or packet.time_s - connection.began_s > ONE_GO_S:
@@ -122,9 +126,10 @@ class MessageCounter:
                 connection.scraper = packet.sent
             elif connection.scraper == packet.sent:
                 connection.scraper = None
-        connection.size += min(size, beyond)
+        connection.size += min(size, new_bytes)
 
     def _connection(self, ends: tuple[bytes, int, int]) -> _Connection:
+        """Returns the connection for a (peer address, own port, peer port), and marks it as recently used."""
         connection = self._connections.pop(ends, None) or _Connection(_flow_of(*ends))
         self._connections[ends] = connection
         if len(self._connections) > MAX_CONNECTIONS:
@@ -145,6 +150,6 @@ class MessageCounter:
 
 
 def _flow_of(address: bytes, own: int, other: int) -> FlowKey:
-    """The server's port is the lower one, unless both are of the kind that the kernel gives to clients."""
+    """Returns the flow of a packet. The lower port is taken to be the server's, unless both are ephemeral."""
     port = min(own, other)
     return FlowKey(address, 0, False) if port in _EPHEMERAL else FlowKey(address, port, port != own)

@@ -16,7 +16,7 @@ from faultlab_chaos.metering.messages import MessageCounter
 from faultlab_chaos.metering.tap import Tap
 
 MAX_METERS: Final = 256
-"""Of all readers together. Each takes two descriptors and 64 KiB."""
+"""The maximum number of meters of all readers together. Each takes two descriptors and 64 KiB."""
 STARTING_S: Final = 0.5
 """The time that one request may spend on starting meters: the kernel needs some milliseconds for each."""
 
@@ -42,6 +42,10 @@ class Meters:
         self._lock = threading.Lock()
 
     def read(self, request: ReadMeters) -> MeterReadings:
+        """Returns each requested pod's new messages.
+
+        Starts missing meters, and ends those no longer requested.
+        """
         with self._lock:
             reader = self._readers[request.reader]
             reader.asked_s = time.monotonic()
@@ -61,7 +65,7 @@ class Meters:
             return MeterReadings(readings)
 
     def expire(self, lease_s: float = LEASE_S) -> None:
-        """Ends the meters that nobody has read for this long. Each keeps its pod's namespace in being."""
+        """Ends the meters that nobody has read for `lease_s`, as each keeps its pod's namespace alive."""
         with self._lock:
             for name, reader in list(self._readers.items()):
                 if time.monotonic() - reader.asked_s >= lease_s:
@@ -79,14 +83,15 @@ class Meters:
 
 
 def _close(meter: _Meter) -> None:
-    """Does not wait: the kernel takes as long to close a tap as to open it."""
+    """Closes a meter in the background, because the kernel takes as long to close a tap as to open it."""
     threading.Thread(target=meter.tap.close, name="closing a tap", daemon=True).start()
 
 
 def _reading(meter: _Meter) -> MeterReading:
     packets, missed = meter.tap.read()
+    # Scale the counts up for the packets that did not fit into the ring.
     scale = 1 + missed / max(len(packets), 1)
-    flows = []
+    flows: list[Flow] = []
     for key, flow in meter.counter.count(packets, time.time()).items():
         counts = tuple(Count(sent, size, round(count * scale)) for (sent, size), count in flow.sizes.items())
         flows.append(Flow(_peer(key.address), key.port, key.is_client, counts, len(flow.connections) or 1))
@@ -95,7 +100,7 @@ def _reading(meter: _Meter) -> MeterReading:
 
 @functools.lru_cache(maxsize=4096)
 def _peer(address: bytes) -> str:
-    """Returns the address as text, or nothing if it is one of the node's own."""
+    """Returns the address as text, or an empty string if it is one of the node's own."""
     family = socket.AF_INET6 if len(address) == 16 else socket.AF_INET
     text = socket.inet_ntop(family, address)
     try:

@@ -38,7 +38,7 @@ class _Step(NamedTuple):
     operand: int = 0
     then: str = ""
     otherwise: str = ""
-    """The labels at which a comparison goes on; the next step if empty."""
+    """The labels to jump to if a comparison is true (`then`) or false. Empty means the next instruction."""
 
 
 def _word(text: bytes, offset: int) -> int:
@@ -90,13 +90,14 @@ _FILTER: Final = (
 
 
 def _assemble() -> bytes:
+    """Compiles `_FILTER` into classic BPF, resolving its labels to relative jumps."""
     steps: list[_Step] = []
     labels: dict[str, int] = {}
-    for each in _FILTER:
-        if isinstance(each, str):
-            labels[each] = len(steps)
+    for step_or_label in _FILTER:
+        if isinstance(step_or_label, str):
+            labels[step_or_label] = len(steps)
         else:
-            steps.append(each)
+            steps.append(step_or_label)
     code = b""
     for following, step in enumerate(steps, start=1):
         jumps = [labels.get(label, following) - following for label in (step.then, step.otherwise)]
@@ -109,13 +110,13 @@ class Packet(NamedTuple):
     """The wall time."""
     sent: bool
     length: int
-    """In bytes, from the IP header on."""
+    """The packet's length in bytes, from the IP header on."""
     head: bytes
-    """Its first bytes, from the IP header on."""
+    """The packet's first bytes, from the IP header on."""
 
 
 class Tap:
-    """Listens in the network namespace of the thread that makes it. Raises OSError."""
+    """Captures packets in the network namespace of the thread that creates it. Raises OSError."""
 
     def __init__(self) -> None:
         # Protocol 0 receives nothing, so no packet gets past the filter before it is attached.
@@ -138,7 +139,7 @@ class Tap:
 
     def read(self) -> tuple[list[Packet], int]:
         """Returns the packets since the last call, and the number of those for which the ring had no room."""
-        packets = []
+        packets: list[Packet] = []
         for _ in range(FRAMES):
             frame = self._next * _FRAME_BYTES
             if not self._ring[frame] & _FILLED:
@@ -161,7 +162,7 @@ class Tap:
 
 
 def _bind_to_all_devices(packets: socket.socket) -> None:
-    """Python's own `bind` insists on the name of one device."""
+    """Binds the socket to all devices through libc, as Python's `bind` requires a device name."""
     address = struct.pack("=HHi12x", socket.AF_PACKET, socket.htons(_ALL_PROTOCOLS), 0)
     if ctypes.CDLL(None, use_errno=True).bind(packets.fileno(), address, len(address)):
         raise OSError(ctypes.get_errno(), "cannot bind a packet socket")

@@ -2,6 +2,6 @@
 
     caller --> nftables tproxy --> relay --> the pod's server
 
-`client` runs in the agent and steers the process in `main` with `messages`. A `connection` passes bytes on,
-and lets `http1` or `http2` read them. These ask the `rules` what to do to each request.
+`client` runs in the agent and controls the process in `main` with `messages`. A `connection` passes bytes on,
+and lets `http1` or `http2` parse them. Those two consult the `rules` about what to do to each request.
 """

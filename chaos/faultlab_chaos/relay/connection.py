@@ -15,12 +15,12 @@ from faultlab_chaos.relay.opening import Opening
 from faultlab_chaos.relay.rules import Rules
 
 MAX_BUFFERED: Final = 256 * 1024 * 1024
-"""The most bytes that all connections hold together. One that needs more is reset."""
+"""The maximum that all connections may buffer together. A connection that needs more is reset."""
 _MAX_LOGGED_ERRORS: Final = 10
 
 
 class Connections:
-    """What the connections of a relay share."""
+    """The state that all connections of a relay share."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, rules: Rules) -> None:
         self.loop = loop
@@ -30,6 +30,8 @@ class Connections:
 
 
 class Connection(Link):
+    """Connects a caller's socket to a new socket to the server, and runs a `Session` between the two."""
+
     def __init__(self, shared: Connections, accepted: socket.socket, address: str, destination: Any) -> None:
         """Raises OSError if the relay lacks the descriptors or ports to connect to `destination`."""
         super().__init__(shared.rules, address)
@@ -63,6 +65,7 @@ class Connection(Link):
         self.server.ended = False
 
     def step(self) -> None:
+        """Lets the session process new data or timers. An unexpected error resets the connection."""
         if self not in self._shared.open:
             return
         try:
@@ -74,13 +77,17 @@ class Connection(Link):
             self._report(error)
 
     def close_if_idle(self, quiet_s: float) -> None:
-        """A caller that used the connection a moment ago may be sending its next request right now."""
+        """Closes the connection if it is idle and has had no event for `quiet_s`.
+
+        A caller that has just used the connection may already be sending its next request.
+        """
         if self.now() - self._last_event >= quiet_s and self.idle():
             self._end_session()
             self._caller_end.flush()
             self._release(with_reset=False)
 
     def idle(self) -> bool:
+        """Returns whether closing the connection would interrupt nothing."""
         if self.caller.outbox or self._reset_by is not None:
             return False
         return self._session is None or self._session.idle()
@@ -89,15 +96,15 @@ class Connection(Link):
         self._release(with_reset=True)
 
     def _connect(self) -> Endpoint:
-        own = socket.socket(self._caller_end.socket.family)
-        endpoint = Endpoint(self._loop, own, self.server, self.step)
-        own.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, RELAY_HOP_LIMIT)
-        if own.family == socket.AF_INET6:
-            own.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_UNICAST_HOPS, RELAY_HOP_LIMIT)
+        server_socket = socket.socket(self._caller_end.socket.family)
+        endpoint = Endpoint(self._loop, server_socket, self.server, self.step)
+        server_socket.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, RELAY_HOP_LIMIT)
+        if server_socket.family == socket.AF_INET6:
+            server_socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_UNICAST_HOPS, RELAY_HOP_LIMIT)
         # A refusal shows at the first read or write, like a reset.
-        if (code := own.connect_ex(self._destination)) not in (0, errno.EINPROGRESS):
+        if (code := server_socket.connect_ex(self._destination)) not in (0, errno.EINPROGRESS):
             if code != errno.ECONNREFUSED:
-                own.close()
+                server_socket.close()
                 raise OSError(code, errno.errorcode[code])
             endpoint.error = code
         return endpoint
@@ -127,6 +134,7 @@ class Connection(Link):
                 return
 
     def _settle(self) -> None:
+        """Resets or closes the connection if that is due, and otherwise waits for the next socket events."""
         caller, server = self._caller_end, self._server_end
         if caller.error and not (self._session is not None and self._session.has_delayed_request()):
             self._begin_reset()
@@ -158,7 +166,7 @@ class Connection(Link):
         server.watch()
 
     def _begin_reset(self) -> None:
-        """A reset discards what the kernel has not sent yet, so it waits a moment for that."""
+        """Ends the session and schedules a reset, waiting briefly because a reset discards unsent bytes."""
         self._end_session()
         if self._reset_by is None:
             self._reset_by = self.now() + PATIENCE_S
@@ -169,6 +177,7 @@ class Connection(Link):
             session.close()
 
     def _release(self, *, with_reset: bool) -> None:
+        """Closes both sockets and frees the buffers, unless that has been done already."""
         if self not in self._shared.open:
             return
         self._shared.open.remove(self)
@@ -183,8 +192,8 @@ class Connection(Link):
         self.server.outbox.clear()
 
     def _report(self, error: Exception) -> None:
-        """Leaves out the exception's message, which might quote a body or a header."""
+        """Counts and logs an error, without its message, which might quote a body or a header."""
         self.rules.counts.errors += 1
         if self.rules.counts.errors <= _MAX_LOGGED_ERRORS:
-            places = "".join(traceback.format_tb(error.__traceback__))
-            print(f"HTTP relay: {type(error).__name__} ended a connection\n{places}", file=sys.stderr)
+            stack_trace = "".join(traceback.format_tb(error.__traceback__))
+            print(f"HTTP relay: {type(error).__name__} ended a connection\n{stack_trace}", file=sys.stderr)

@@ -27,10 +27,15 @@ def reset(connected: socket.socket) -> None:
 
 
 class Endpoint:
+    """One non-blocking socket of a connection, which fills its `Peer`'s inbox and empties the outbox."""
+
     def __init__(
         self, loop: asyncio.AbstractEventLoop, own: socket.socket, peer: Peer, changed: Callable[[], None]
     ) -> None:
-        """The socket may still be connecting. `changed` is called when it has been read or has room."""
+        """`sock` may still be connecting.
+
+        `on_change` is called after each read, and when there is room to write.
+        """
         self.socket = own
         self.error = 0
         """The errno of the first call that failed."""
@@ -44,7 +49,7 @@ class Endpoint:
         own.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def flush(self) -> bool:
-        """Sends what it can. Returns whether that made room in a full outbox."""
+        """Sends as much of the outbox as possible. Returns whether that made room in a full outbox."""
         peer = self._peer
         was_full = False
         if self.shut_down:
@@ -68,7 +73,7 @@ class Endpoint:
         return was_full and not peer.full
 
     def watch(self) -> None:
-        """Asks the loop for the events that the buffers now call for."""
+        """Registers for reading while the inbox has room, and for writing while the outbox has data."""
         peer = self._peer
         reading = not peer.ended and len(peer.inbox) < BUFFER
         if reading != self._reading:
@@ -85,6 +90,7 @@ class Endpoint:
                 self._loop.remove_writer(self._descriptor)
 
     def has_unsent(self) -> bool:
+        """Returns whether the outbox or the kernel still has bytes to send. False after an error."""
         if self.error:
             return False
         in_kernel = fcntl.ioctl(self._descriptor, _SIOCOUTQNSD, bytes(4))

@@ -10,34 +10,37 @@ from faultlab_chaos.relay.rules import Rules
 BUFFER: Final = 64 * 1024
 """Nothing more is read into an inbox of this size, and no body is moved into an outbox of this size."""
 MAX_HEAD: Final = 128 * 1024
-"""The most bytes of a message's headers."""
+"""The maximum size of a message's headers."""
 PATIENCE_S: Final = 1.0
 """How long the relay holds something back while it waits for the rest, which may never come."""
 
 Steps: TypeAlias = Generator[None, None, None]
-"""Work that yields whenever it has to wait. It may be resumed at any time, and so checks again."""
+"""A generator that yields whenever it has to wait.
+
+It may be resumed at any time, so it checks its condition again.
+"""
 
 
 class Reset(Exception):
-    """Raised by a session to reset both connections, after what is in the outboxes."""
+    """Raised by a session to reset both connections, once the outboxes have been sent."""
 
 
 class Close(Exception):
-    """Raised by a session to close both connections in the normal way, after what is in the outboxes."""
+    """Raised by a session to close both connections normally, once the outboxes have been sent."""
 
 
 class Peer:
-    """The caller or the server."""
+    """The buffers for one side of a connection: the caller or the server."""
 
     def __init__(self) -> None:
         self.inbox = b""
         self.ended = False
-        """Nothing follows what is in the inbox."""
+        """Whether the peer has stopped sending, so that nothing follows what is in the inbox."""
         self.broken = False
-        """It ended with a reset."""
+        """Whether the peer ended with a reset."""
         self.outbox = bytearray()
         self.finished = False
-        """Nothing follows what is in the outbox."""
+        """Whether the relay has stopped sending, so that nothing follows what is in the outbox."""
 
     @property
     def full(self) -> bool:
@@ -65,11 +68,11 @@ class Link(ABC):
 
     @abstractmethod
     def now(self) -> float:
-        """Monotonic seconds."""
+        """Returns the monotonic time in seconds."""
 
     @abstractmethod
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
-        """Calls back at that time, and then steps the session."""
+        """Schedules `callback` for the time `when`, followed by a step of the session."""
 
     @abstractmethod
     def reconnect(self) -> None:
@@ -80,23 +83,28 @@ class Session(ABC):
     """The protocol that a link speaks."""
 
     buffered = 0
-    """Bytes that it holds outside the peers' buffers."""
+    """The number of bytes that the session has buffered outside the peers' inboxes and outboxes."""
 
     @abstractmethod
     def step(self) -> "Session | None":
-        """Moves what it can from inboxes to outboxes. Returns its successor if the protocol changes."""
+        """Moves as much as possible from inboxes to outboxes.
+
+        Returns the next session if the protocol changes.
+        """
 
     @abstractmethod
     def idle(self) -> bool:
-        """Whether closing the connection would interrupt nothing."""
+        """Returns whether closing the connection would interrupt nothing."""
 
     def has_delayed_request(self) -> bool:
-        """Whether the connection to the server must stay open even if the caller has disconnected."""
+        """Returns whether a delayed request needs the server's connection even if the caller has
+        disconnected.
+        """
         return False
 
     @abstractmethod
     def close(self) -> None:
-        """Cancels its timers, and may leave last words in the outboxes."""
+        """Cancels the session's timers. May put final messages into the outboxes."""
 
 
 class Alarm:
@@ -109,7 +117,10 @@ class Alarm:
         self._when = 0.0
 
     def reached(self, when: float) -> bool:
-        """If the time is still ahead, the session will be stepped then."""
+        """Returns whether the time `when` has come.
+
+        If it has not, schedules a step of the session for then.
+        """
         if self._link.now() >= when:
             return True
         if self._timer is None or when != self._when:
@@ -119,6 +130,7 @@ class Alarm:
         return False
 
     def wait_for_delay(self, plan: Plan) -> Steps:
+        """Waits for the plan's delay, which shortens if a rule ends meanwhile."""
         began = self._link.now()
         plan.begin_delay()
         while not self.reached(began + plan.delay_s()):
@@ -159,7 +171,10 @@ class RequestDelay:
             self._cancelled_at = self._link.now()
 
     def is_cancellation_due(self) -> bool:
-        """Whether to pass the cancellation on now. Sets the alarm if its time is known and still ahead."""
+        """Returns whether to pass the cancellation on now.
+
+        Sets the alarm if that time is known and still ahead.
+        """
         if self._cancelled_at is None or self._released_at is None:
             return False
         earliest = self._released_at + min(self._cancelled_at - self._arrived_at, PATIENCE_S)
@@ -167,7 +182,10 @@ class RequestDelay:
 
 
 def pass_on(source: Peer, sink: Peer) -> None:
-    """Moves bytes without reading them, and then their end."""
+    """Moves bytes from `source` to `sink` without parsing them, and then the end of the stream.
+
+    Raises Reset.
+    """
     if source.inbox and not sink.full:
         sink.outbox += source.inbox
         source.inbox = b""

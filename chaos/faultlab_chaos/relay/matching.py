@@ -1,4 +1,4 @@
-"""Whether a request matches a rule."""
+"""Decides whether a request matches a rule."""
 
 from ipaddress import ip_address, ip_network
 from typing import TypeAlias
@@ -17,12 +17,12 @@ def fields_of(headers: Headers) -> Fields:
         values: dict[bytes, list[bytes]] = {}
         for name, value in headers:
             values.setdefault(name.lower(), []).append(value.strip())
-        fields = {name: b", ".join(each) for name, each in values.items()}
+        fields = {name: b", ".join(repeated) for name, repeated in values.items()}
     return fields
 
 
 def origin_form(target: bytes) -> bytes:
-    """The path and the query, also of a target such as `http://host/path`."""
+    """Returns the path and query of a request target, which may be absolute, such as `http://host/path`."""
     if target.startswith(b"/") or b"://" not in target:
         return target
     return b"/" + target.partition(b"://")[2].partition(b"/")[2]
@@ -41,15 +41,17 @@ class Glob:
         if not text.startswith(first):
             return False
         position = len(first)
-        for part in middle:
-            position = text.find(part, position)
+        for literal in middle:
+            position = text.find(literal, position)
             if position < 0:
                 return False
-            position += len(part)
+            position += len(literal)
         return text.endswith(last, position)
 
 
 class Matcher:
+    """Tests requests against the conditions of one `HttpMatch`."""
+
     def __init__(self, match: HttpMatch) -> None:
         self._method = match.method.upper().encode() if match.method else None
         self._path = Glob(match.path) if match.path else None

@@ -15,7 +15,7 @@ class Settings(msgspec.Struct, frozen=True):
 class Lease(msgspec.Struct, frozen=True):
     rule: HttpRule
     until: float
-    """On the monotonic clock. The rule then ends by itself, and the requests that it delays go on."""
+    """When the rule ends by itself, on the monotonic clock. The requests that it delays then continue."""
 
 
 class Request(msgspec.Struct, frozen=True):
@@ -23,8 +23,11 @@ class Request(msgspec.Struct, frozen=True):
     leases: tuple[Lease, ...] | None = None
     """Replaces all rules. None changes nothing."""
     drain_until: float | None = None
-    """Stops accepting, and closes each connection between two requests. Those that are left at this time on
-    the monotonic clock are reset. The relay goes on answering the agent."""
+    """If set, the relay stops accepting, and closes each connection between two requests.
+
+    Connections that are left at this time on the monotonic clock are reset. The relay keeps answering the
+    agent.
+    """
 
 
 class Reply(msgspec.Struct, frozen=True):

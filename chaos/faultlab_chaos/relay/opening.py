@@ -1,4 +1,4 @@
-"""Tells from a connection's first bytes which protocol it speaks."""
+"""Detects a connection's protocol from its first bytes."""
 
 import re
 from typing import Final
@@ -14,6 +14,8 @@ _PART_OF_A_METHOD: Final = re.compile(rb"[A-Z_-]{0,16}")
 
 
 class Opening(Session):
+    """The first session of a connection, which hands over to HTTP/1, HTTP/2 or a tunnel."""
+
     def __init__(self, link: Link) -> None:
         self._link = link
         self._alarm = Alarm(link)

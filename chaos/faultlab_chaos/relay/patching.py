@@ -18,7 +18,7 @@ class CannotPatch(Exception):
 
 
 def patched(body: bytes, content_encoding: bytes, patch: str) -> bytes:
-    """Returns the patched body, uncompressed."""
+    """Applies a JSON merge patch, and returns the uncompressed result. Raises CannotPatch."""
     body = _decompressed(body, content_encoding.lower())
     try:
         before = msgspec.json.encode(msgspec.json.decode(body))
@@ -32,7 +32,10 @@ def patched(body: bytes, content_encoding: bytes, patch: str) -> bytes:
 
 
 def _merge(target: bytes, patch: bytes) -> bytes:
-    """Values that the patch does not name keep their text, so that no number is rounded."""
+    """Merges `patch` into `target`.
+
+    Values that the patch does not name keep their text, so no number is rounded.
+    """
     if not _is_object(patch):
         return patch
     members = _MEMBERS.decode(target) if _is_object(target) else {}

@@ -1,7 +1,8 @@
-"""What the rules that chose a request do to it, or to its response, in either version of HTTP.
+"""Decides what the rules do to a request or to its response, in either version of HTTP.
 
-A protocol takes these steps in order: the delay, then the `ending` if there is one, else the changes. A rule
-counts a request as affected at the step that makes its effect happen, and does nothing once it has ended.
+A protocol takes these steps in order: the delay, then an answer or reset if there is one (`find_ending`), and
+otherwise the changes. A rule counts a request as affected at the step that makes its effect happen, and does
+nothing once it has ended.
 """
 
 import random
@@ -19,9 +20,9 @@ _ABOUT_THE_OLD_BODY: Final = frozenset(
     b"content-md5 digest content-digest repr-digest".split()
 )
 _GRPC_STATUS_OF: Final = {400: 13, 401: 16, 403: 7, 404: 12, 429: 14, 502: 14, 503: 14, 504: 14}
-"""What gRPC clients make of an HTTP status. Any other is 2, UNKNOWN."""
+"""How gRPC clients interpret an HTTP status. Any other status means 2, UNKNOWN."""
 _MAX_GRPC_MESSAGE: Final = 1024
-"""Clients reject trailers of more than 8 KB."""
+"""The maximum size of `grpc-message` in bytes. Clients reject trailers of more than 8 KB."""
 
 
 def may_have_body(method: bytes, status: int) -> bool:
@@ -29,6 +30,8 @@ def may_have_body(method: bytes, status: int) -> bool:
 
 
 class Rule:
+    """An `HttpRule` inside the relay, with its matcher, random numbers, counters and lease."""
+
     def __init__(self, spec: HttpRule, generation: int) -> None:
         self.spec = spec
         self.generation = generation
@@ -53,7 +56,7 @@ class Answer:
 
 
 class Choice:
-    """One rule's part in one request."""
+    """The effects of one rule on one request that it has chosen."""
 
     def __init__(self, rule: Rule) -> None:
         self.effects: HttpEffects = rule.spec.effects
@@ -63,6 +66,7 @@ class Choice:
         self._counted = False
 
     def happened(self) -> None:
+        """Counts the request as affected by the rule, at most once."""
         if not self._counted:
             self._counted = True
             self.counts.affected += 1
@@ -75,6 +79,8 @@ class Choice:
 
 
 class Plan:
+    """The combined effects of all rules that chose one request, for either the request or its response."""
+
     def __init__(self, method: bytes, content_type: bytes) -> None:
         self.is_grpc = content_type.startswith(b"application/grpc")
         self._method = method
@@ -85,16 +91,20 @@ class Plan:
         self._choices.append(Choice(rule))
 
     def begin_delay(self) -> None:
+        """Counts the request as affected for each rule that delays it."""
         for choice in self._active():
             if choice.delay_s > 0:
                 choice.happened()
 
     def delay_s(self) -> float:
-        """Shrinks when a rule ends."""
+        """Returns the sum of the active rules' delays, which shrinks when a rule ends."""
         return sum(choice.delay_s for choice in self._active())
 
     def ending(self) -> Choice | None:
-        """The first rule that resets or answers. The protocol calls its `happened`."""
+        """Returns the first choice that resets or answers the request.
+
+        The caller must call its `record_affected`.
+        """
         for choice in self._active():
             effects = choice.effects
             if effects.reset or effects.status_code is not None:
@@ -110,7 +120,7 @@ class Plan:
         if effects.status_code is None or (self.is_grpc and effects.grpc_status is not None):
             return Answer(200, _overlay([(b"content-type", self._content_type)], self.grpc_trailers(choice)))
         body = (effects.body or "").encode()
-        headers = []
+        headers: Headers = []
         if effects.status_code not in (204, 304):
             if body:
                 is_json = body.lstrip().startswith((b"{", b"["))
@@ -136,7 +146,11 @@ class Plan:
         return bool(self._changing_body())
 
     def body_change(self, possible: bool) -> Literal["replace", "patch"] | None:
-        """`possible` says whether the message may have a body. Only `patch` needs the old one."""
+        """Returns how the body is to change, or None if it stays. Only "patch" needs the old body.
+
+        `possible` says whether the message may have a body. Rules that cannot apply count the request as
+        skipped.
+        """
         choices = self._changing_body()
         if self.is_grpc or not possible:
             for choice in choices:
@@ -147,7 +161,10 @@ class Plan:
         return "patch" if choices else None
 
     def new_body(self, old: bytes | None, content_encoding: bytes) -> bytes | None:
-        """`old` is None if the body was not collected. Returns None if it stays as it is."""
+        """Returns the replaced or patched body, or None if it stays.
+
+        `old` is None if it was not collected.
+        """
         new = None
         for choice in self._changing_body():
             if choice.effects.body is not None:
@@ -166,7 +183,9 @@ class Plan:
         return new
 
     def new_headers(self, headers: Headers, new_body: bytes | None) -> Headers:
-        """Returns the same list if nothing changes."""
+        """Returns the headers with the rules' changes and the new body's length, or the same list if nothing
+        changes.
+        """
         if new_body is not None:
             headers = [(name, value) for name, value in headers if name.lower() not in _ABOUT_THE_OLD_BODY]
             headers.append((b"content-length", b"%d" % len(new_body)))
@@ -180,6 +199,9 @@ class Plan:
         return [choice for choice in self._choices if choice.counts.active]
 
     def _changing(self) -> list[Choice]:
+        """Returns the active choices that have no status of their own, and so may change the original
+        message.
+        """
         return [
             choice
             for choice in self._active()
@@ -195,5 +217,6 @@ class Plan:
 
 
 def _overlay(headers: Headers, replacements: Headers) -> Headers:
+    """Returns the headers with `replacements` in place of any that have the same names."""
     names = {name.lower() for name, _ in replacements}
     return [(name, value) for name, value in headers if name.lower() not in names] + replacements

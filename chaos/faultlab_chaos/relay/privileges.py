@@ -18,7 +18,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def allow_descriptors(wanted: int) -> int:
-    """Returns how many the process may open, which can be fewer."""
+    """Sets the limit of open descriptors to `wanted`, capped by the hard limit, and returns the new limit."""
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     allowed = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
     resource.setrlimit(resource.RLIMIT_NOFILE, (allowed, allowed))
@@ -26,7 +26,10 @@ def allow_descriptors(wanted: int) -> int:
 
 
 def drop_privileges() -> None:
-    """Raises OSError if a capability might remain. Import all modules first: they may become unreadable."""
+    """Drops the process's capabilities and user, and sets resource limits.
+
+    Raises OSError if a capability might remain. Import all modules first, because they may become unreadable.
+    """
     os.chdir("/")
     for capability in itertools.count():
         if _prctl(_PR_CAPBSET_DROP, capability) != 0:

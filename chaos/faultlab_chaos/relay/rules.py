@@ -12,6 +12,8 @@ _MAX_ENDED_RULES: Final = 256
 
 
 class Rules:
+    """The rules of one relay, with the counters of requests and connections."""
+
     def __init__(self, settings: Settings) -> None:
         self.counts = RelayCounts()
         self.generation = 0
@@ -21,6 +23,7 @@ class Rules:
         self._probes = {(probe.path.encode(), probe.user_agent.encode()) for probe in settings.probes}
 
     def replace(self, leases: Sequence[Lease]) -> None:
+        """Starts or renews the rules of `leases`, and ends all others."""
         before = {rule.counts.id: rule for rule in self.active}
         self.active = []
         for lease in {lease.rule.id: lease for lease in leases}.values():
@@ -41,7 +44,10 @@ class Rules:
     def admit(
         self, address: str, method: bytes, target: bytes, fields: Fields
     ) -> tuple[Plan | None, Plan | None]:
-        """Counts a request. Returns what is to happen to it, and to its response."""
+        """Counts a request, and returns the plans for it and for its response.
+
+        Each is None if no rule applies.
+        """
         is_probe = self._is_probe(target, fields.get(b"user-agent", b""))
         self._count_arrival(address, is_probe)
         plans: dict[str, Plan] = {}
@@ -85,7 +91,7 @@ class Rules:
 
 
 class Unreadable:
-    """Counts a connection whose requests the relay cannot see: once in all, and once for each rule."""
+    """Counts a connection that the relay cannot parse: once in the totals, and once for each rule."""
 
     def __init__(self, rules: Rules, address: str, kind: Literal["tls", "other"]) -> None:
         self._rules = rules

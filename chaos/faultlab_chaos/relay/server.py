@@ -22,6 +22,8 @@ _QUIET_S: Final = 0.5
 
 
 class Relay:
+    """The server of a relay process, which owns its listeners, connections and rules."""
+
     def __init__(
         self, loop: asyncio.AbstractEventLoop, listeners: Sequence[socket.socket], settings: Settings
     ) -> None:
@@ -38,6 +40,7 @@ class Relay:
             loop.add_reader(listener, self._accept, listener, _ACCEPTS_AT_ONCE)
 
     def answer(self, request: Request) -> RelayCounts:
+        """Carries out a request of the agent, and returns the current counters."""
         rules = self._rules
         if request.leases is not None:
             generation = rules.generation
@@ -87,8 +90,8 @@ class Relay:
                 reset(accepted)
 
     def _drain(self, until: float) -> None:
-        began_before, self._drain_until = self._drain_until is not None, until
-        if began_before:
+        was_draining, self._drain_until = self._drain_until is not None, until
+        if was_draining:
             return
         for listener in self._listeners:
             self._accept(listener, self._settings.max_connections)  # Closing would reset those that wait.

@@ -7,6 +7,8 @@ from faultlab_chaos.relay.rules import Unreadable
 
 
 class Tunnel(Session):
+    """A session that passes bytes on unchanged, for TLS and for protocols other than HTTP."""
+
     def __init__(self, link: Link, kind: Literal["tls", "other"]) -> None:
         self._link = link
         self._unreadable = Unreadable(link.rules, link.address, kind)

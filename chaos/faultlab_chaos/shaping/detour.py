@@ -37,7 +37,10 @@ _SIOCETHTOOL, _ETHTOOL_STXCSUM = 0x8946, 0x17
 
 
 class Detour:
-    """Diverts nothing until `divert` is called. Raises OSError and NamespaceRefused."""
+    """Routes some of one pod's packets, in one direction, through the shaper.
+
+    It diverts nothing until `divert` is called. Raises OSError and NamespaceRefused.
+    """
 
     def __init__(self, pod: NetworkNamespace, *, outgoing: bool = False) -> None:
         self.outgoing = outgoing
@@ -117,9 +120,9 @@ def _disable_offloads(control: socket.socket, name: str) -> None:
 
 
 def _ethernet_address(control: socket.socket, name: str) -> bytes:
-    """Empty for an interface of another type."""
-    answer = fcntl.ioctl(control, _SIOCGIFHWADDR, struct.pack("16s24x", name.encode()))
-    return answer[18:24] if struct.unpack_from("H", answer, 16)[0] == _ARPHRD_ETHER else b""
+    """Returns the interface's MAC address, or empty bytes if it is not an Ethernet interface."""
+    reply = fcntl.ioctl(control, _SIOCGIFHWADDR, struct.pack("16s24x", name.encode()))
+    return reply[18:24] if struct.unpack_from("H", reply, 16)[0] == _ARPHRD_ETHER else b""
 
 
 def _link(name: str, *, up: bool = False) -> bytes:

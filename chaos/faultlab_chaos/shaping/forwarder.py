@@ -25,7 +25,9 @@ _BATCH: Final = 64
 _MAX_AGE_S: Final = 1.0
 """Limits the error when the wall clock, which stamps arrivals, is stepped."""
 _FRAME: Final = struct.Struct("=IIIH2xII12xi2xB")
-"""From tpacket2_hdr and sockaddr_ll: status, length, captured, offset, s, ns, interface, packet type."""
+"""Unpacks from tpacket2_hdr and sockaddr_ll: status, length, captured length, offset, seconds, nanoseconds,
+interface and packet type.
+"""
 
 _SOL_PACKET: Final = 263
 _RX_RING, _STATISTICS, _COPY_THRESH, _VERSION, _QDISC_BYPASS = 5, 6, 7, 10, 20
@@ -42,7 +44,10 @@ class Destination(NamedTuple):
 
 
 class Forwarder:
-    """Serves all interfaces of the current network. `run` has a thread of its own."""
+    """Forwards the diverted packets of all interfaces in the current network.
+
+    Call `run` in a thread of its own.
+    """
 
     def __init__(self) -> None:
         self._socket = socket.socket(
@@ -63,12 +68,16 @@ class Forwarder:
         self._stopping = False
 
     def attach(self, index: int, destination: Destination) -> None:
-        """Sets an interface's filters, and releases the packets that healed ones hold."""
+        """Sets an interface's filters, and releases the packets that healed filters still delay."""
         self._destinations = {**self._destinations, index: destination}
         os.eventfd_write(self._wake, 1)
 
     def detach(self, index: int) -> None:
-        self._destinations = {each: to for each, to in self._destinations.items() if each != index}
+        self._destinations = {
+            other_index: destination
+            for other_index, destination in self._destinations.items()
+            if other_index != index
+        }
 
     def take_dropped(self) -> int:
         """Returns the number of packets that were lost by accident since the last call."""
@@ -107,7 +116,8 @@ class Forwarder:
             ring[start : start + 4] = bytes(4)
             self._position = (start + _FRAME_BYTES) % _RING_BYTES
             destination = self._destinations.get(index)
-            # A diverted packet is still addressed to eth0 or its gateway. Others are the pod's own chatter.
+            # A diverted packet is still addressed to eth0 or its gateway. Others are the pod's background
+            # traffic.
             if destination is None or kind != socket.PACKET_OTHERHOST or len(frame) <= _HEADER_BYTES:
                 continue
             if len(frame) < length:

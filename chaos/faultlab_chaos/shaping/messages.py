@@ -8,7 +8,7 @@ from faultlab_chaos.contract.effects import Effect
 from faultlab_chaos.contract.wire import Counters, InjectionState, PodRef
 
 Ranges: TypeAlias = tuple[tuple[bytes, bytes], ...]
-"""Intervals of addresses, each with its first and its last."""
+"""Intervals of packed addresses, each as its first and last address."""
 
 
 class Rule(msgspec.Struct, frozen=True):
@@ -23,7 +23,7 @@ class Rule(msgspec.Struct, frozen=True):
     ranges: Ranges = ()
     """Hosts outside the cluster, which together count as one more peer."""
     outgoing: bool = False
-    """It covers the packets that the pod sends to `ranges`, and not those that arrive."""
+    """Whether the rule covers the packets that the pod sends to `ranges`, instead of those that arrive."""
 
 
 class Lease(msgspec.Struct, frozen=True):
@@ -32,7 +32,7 @@ class Lease(msgspec.Struct, frozen=True):
     inode: int
     """Identifies the network namespace in which the process `pid` must still be."""
     until: float
-    """On the monotonic clock, so a request that is read late does not prolong anything."""
+    """The lease's end on the monotonic clock, so that a request which is read late does not prolong it."""
 
 
 class Request(msgspec.Struct, frozen=True):

@@ -1,4 +1,7 @@
-"""Passes each packet through the stages of all faults that cover it, so overlapping faults add up. Pure."""
+"""Passes each packet through the stages of all faults that cover it, so that overlapping faults add up.
+
+Does no I/O.
+"""
 
 import heapq
 import itertools
@@ -18,7 +21,10 @@ from faultlab_chaos.traffic import dns, packets
 from faultlab_chaos.traffic.stages import STAGES, Stage, certain
 
 MAX_HELD_BYTES: Final = 64 << 20
-"""For the whole node. Beyond it packets are dropped, and counted as overflow."""
+"""The memory for delayed packets on the whole node.
+
+Beyond it packets are dropped, and counted as overflow.
+"""
 _OVERHEAD_BYTES: Final = 300
 """The memory that a held packet takes beside its own bytes."""
 _MAX_COPIES: Final = 16
@@ -36,15 +42,19 @@ class Edge:
     def __init__(
         self, applied: Sequence[effects.Effect], counters: Mapping[str, Counter], chance: random.Random
     ) -> None:
-        self.route: Route = tuple(STAGES[type(each)](each, counters[each.name], chance) for each in applied)
-        self.uncounted: Route = tuple(
-            STAGES[type(each)](each, Counter(), random.Random(0)) for each in applied
+        self.route: Route = tuple(
+            STAGES[type(effect)](effect, counters[effect.name], chance) for effect in applied
         )
-        tests = {each.name: certain(each) for each in applied} | {traffic.COVERED: effects.Loss(1)}
+        self.uncounted: Route = tuple(
+            STAGES[type(effect)](effect, Counter(), random.Random(0)) for effect in applied
+        )
+        """The same stages for the packets of probes, which must not show in the counters."""
+        tests = {effect.name: certain(effect) for effect in applied} | {traffic.COVERED: effects.Loss(1)}
         self.tests: dict[bytes, Route] = {
-            name.encode(): (STAGES[type(each)](each, Counter(), random.Random(0)),)
-            for name, each in tests.items()
+            name.encode(): (STAGES[type(effect)](effect, Counter(), random.Random(0)),)
+            for name, effect in tests.items()
         }
+        """The route for each test datagram, by test name: one effect, applied with certainty."""
 
 
 class Filter:
@@ -55,19 +65,25 @@ class Filter:
         self.counters = counters
         self._tag = traffic.tag_of(rule.id)
         self._ports = frozenset(rule.ports)
-        on_names = [each for each in rule.effects if isinstance(each, effects.Dns)]
-        self._on_peers = [each for each in rule.effects if each not in on_names]
+        dns_effects = [effect for effect in rule.effects if isinstance(effect, effects.Dns)]
+        self._on_peers = [effect for effect in rule.effects if effect not in dns_effects]
         self._seed = f"{rule.seed} {rule.pod.name}" + " out" * rule.outgoing
-        self.name_server = Edge(on_names, counters, random.Random(self._seed)) if on_names else None
-        self.peers = {_packed(each): index for index, peer in enumerate(rule.peers) for each in peer}
+        self.name_server = Edge(dns_effects, counters, random.Random(self._seed)) if dns_effects else None
+        self.peers: dict[bytes, int] = {}
         """The number of each peer, by its addresses."""
+        for index, peer in enumerate(rule.peers):
+            for address in peer:
+                self.peers[_packed(address)] = index
         self.ranges = AddressSet.between(rule.ranges)
         self._far_end = packets.destination_of if rule.outgoing else packets.source_of
         self._edges: dict[int, Edge] = {}
         self._healed = False
 
     def takes(self, rule: Rule) -> bool:
-        """Adopts a rule that differs at most in its ranges. A new filter would release all held packets."""
+        """Adopts `rule` if it differs from the current one at most in its ranges, and returns whether it did.
+
+        That is better than a new filter, which would release all delayed packets.
+        """
         if replace(rule, ranges=self.rule.ranges) != self.rule:
             return False
         if rule.ranges != self.rule.ranges:
@@ -75,6 +91,9 @@ class Filter:
         return True
 
     def route(self, packet: bytes, layout: packets.Layout) -> Route:
+        """Returns the stages that this fault applies to a packet, which are none if it does not cover the
+        packet.
+        """
         if self.name_server and packets.ports_of(packet, layout)[:1] == (dns.PORT,):
             if packets.ports_of(packet, layout)[1] in traffic.PROBE_PORTS:
                 return ()  # The agent looks up the hosts of another fault.
@@ -107,7 +126,9 @@ class Filter:
                 stage.healed = True
 
     def _add_edge(self, peer: int) -> Edge:
-        """An edge takes some 15 kB, and most of a large system's never carry a packet."""
+        """Creates a peer's edge on first use: an edge takes about 15 kB, and in a large system most are never
+        used.
+        """
         edge = self._edges[peer] = Edge(self._on_peers, self.counters, random.Random(f"{self._seed} {peer}"))
         if self._healed:  # By the other thread, meanwhile.
             self.heal()
@@ -120,7 +141,9 @@ def _packed(address: str) -> bytes:
 
 
 def _belongs_to_a_probe(packet: bytes, layout: packets.Layout) -> bool:
-    """A segment of a probe's connection, or the ICMP error about a datagram that came after its receiver."""
+    """Returns whether the packet is a segment of a probe's connection, or an ICMP error about a probe
+    datagram.
+    """
     if layout.protocol == packets.TCP:
         source, target = packets.ports_of(packet, layout)
         return traffic.is_probe_port(source) or traffic.is_probe_port(target)
@@ -132,7 +155,9 @@ class Pipeline:
 
     def __init__(self, max_held_bytes: int = MAX_HELD_BYTES) -> None:
         self._held: list[tuple[float, int, float, bytes, Route, Deliver]] = []
-        """Due, order of entry, entered, packet, the holding stage and those after it, destination."""
+        """A heap of (due time, order of entry, entry time, packet, the holding stage and those after it,
+        `deliver`).
+        """
         self._free_bytes = max_held_bytes
         self._order = itertools.count()
 
@@ -141,10 +166,13 @@ class Pipeline:
         return self._held[0][0] if self._held else None
 
     def admit(self, packet: bytes, at: float, filters: Sequence[Filter], deliver: Deliver) -> None:
+        """Sends a packet that arrived at time `at` through the stages that the filters select, and then to
+        `deliver`.
+        """
         layout = packets.layout_of(packet)
         route: Route = ()
-        for each in filters:
-            route += each.route(packet, layout)
+        for packet_filter in filters:
+            route += packet_filter.route(packet, layout)
         self._advance(packet, at, route, deliver)
 
     def release(self, clock: Callable[[], float], at_most: int) -> None:
@@ -159,22 +187,30 @@ class Pipeline:
             self._advance(packet, due, route[1:], deliver)
 
     def release_healed(self, now: float) -> None:
-        """Passes on what healed faults still hold: at once, and those furthest along their route first."""
-        healed = [entry for entry in self._held if entry[4][0].healed]
-        self._held = [entry for entry in self._held if not entry[4][0].healed]
+        """Passes on at once the packets that healed faults still delay, those furthest along their route
+        first.
+        """
+        healed = [held_packet for held_packet in self._held if held_packet[4][0].healed]
+        self._held = [held_packet for held_packet in self._held if not held_packet[4][0].healed]
         heapq.heapify(self._held)
-        for *_, packet, route, deliver in sorted(healed, key=lambda entry: (len(entry[4]), entry[1])):
+        for *_, packet, route, deliver in sorted(
+            healed, key=lambda held_packet: (len(held_packet[4]), held_packet[1])
+        ):
             self._free_bytes += len(packet) + _OVERHEAD_BYTES
             self._advance(packet, now, route[1:], deliver)
 
     def _advance(self, packet: bytes, at: float, route: Route, deliver: Deliver) -> None:
+        """Runs a packet through the route.
+
+        Copies that a stage delays are queued, and the others are delivered.
+        """
         passing = [packet]
         for index, stage in enumerate(route):
             if stage.healed:
                 continue
             entering, passing = passing[:_MAX_COPIES], []
-            for each in entering:
-                for due, output in stage.admit(each, at):
+            for stage_input in entering:
+                for due, output in stage.admit(stage_input, at):
                     if due <= at:
                         passing.append(output)
                     elif self._free_bytes < len(output) + _OVERHEAD_BYTES:
@@ -183,5 +219,5 @@ class Pipeline:
                         self._free_bytes -= len(output) + _OVERHEAD_BYTES
                         entry = (due, next(self._order), at, output, route[index:], deliver)
                         heapq.heappush(self._held, entry)
-        for each in passing:
-            deliver(each)
+        for final_packet in passing:
+            deliver(final_packet)

@@ -58,7 +58,7 @@ _ELEMENTS_PER_MESSAGE: Final = 500
 class Device(NamedTuple):
     name: str
     number: int
-    """Its interface index."""
+    """The interface index."""
     mac: bytes = b""
 
 
@@ -72,16 +72,16 @@ def create(detour: Device, devices: Iterable[Device], *, outgoing: bool) -> list
             messages.append(
                 _message(nft.NEW_SET, table, attribute(2, name), nft.number(3, flags), key, identifier)
             )
-    returns = []
+    return_rules: list[bytes] = []
     for device in devices:
         if outgoing:
             messages += _chain(table, device.name, _EGRESS, _rules_for_leaving(detour))
-            sent_by_it = nft.load(_LINK_HEADER, 6, 6) + nft.compare(device.mac)
-            returns.append(sent_by_it + _set_mark(_RETURNED) + _forward(device))
+            is_from_device = nft.load(_LINK_HEADER, 6, 6) + nft.compare(device.mac)
+            return_rules.append(is_from_device + _set_mark(_RETURNED) + _forward(device))
         else:
             messages += _chain(table, device.name, _INGRESS, _rules_for_arriving(detour))
-    if returns:
-        messages += _chain(table, detour.name, _INGRESS, returns)
+    if return_rules:
+        messages += _chain(table, detour.name, _INGRESS, return_rules)
     return nft.transaction(messages)
 
 
@@ -90,7 +90,7 @@ def fill(table: str, timeouts_ms: Mapping[bytes, int], ranges: AddressSet, range
 
     To the kernel a timeout of 0 means forever, so such elements are left out.
     """
-    messages = []
+    messages: list[Message] = []
     for length, (name, _) in _SETS.items():
         elements = [
             _element_before_timeout(key) + timeout_ms.to_bytes(8)
@@ -111,14 +111,17 @@ def fill(table: str, timeouts_ms: Mapping[bytes, int], ranges: AddressSet, range
 def _replace_elements(table: str, name: str, elements: list[bytes]) -> list[Message]:
     messages = [_message(nft.DELETE_ELEMENTS, table, attribute(2, name), flags=0)]
     for start in range(0, len(elements), _ELEMENTS_PER_MESSAGE):
-        some = nested(3, *elements[start : start + _ELEMENTS_PER_MESSAGE])
-        messages.append(_message(nft.NEW_ELEMENTS, table, attribute(2, name), some))
+        batch = nested(3, *elements[start : start + _ELEMENTS_PER_MESSAGE])
+        messages.append(_message(nft.NEW_ELEMENTS, table, attribute(2, name), batch))
     return messages
 
 
 @lru_cache(maxsize=4096)
 def _end_after(last: bytes) -> bytes:
-    """The element that ends an interval. One that reaches the highest address has none."""
+    """Encodes the set element that ends an interval.
+
+    An interval that reaches the highest address has none.
+    """
     if last == b"\xff" * len(last):
         return b""
     following = (int.from_bytes(last) + 1).to_bytes(len(last))
@@ -127,12 +130,15 @@ def _end_after(last: bytes) -> bytes:
 
 @lru_cache(maxsize=4096)
 def _element_before_timeout(key: bytes) -> bytes:
-    """An element without its last eight bytes. Packets wait while renewals are encoded."""
+    """Encodes a set element without its eight-byte timeout.
+
+    Cached, as packets wait while renewals are encoded.
+    """
     return nested(1, nft.value(1, key), attribute(4, bytes(8)))[:-8]
 
 
 def _chain(table: str, device: str, hook: int, rules: Iterable[bytes]) -> list[Message]:
-    """A chain has the name of its device."""
+    """Returns the messages that add a chain with these rules to a device. The chain has the device's name."""
     attached = nested(4, nft.number(1, hook), nft.number(2, 0), attribute(3, device))
     messages = [_message(nft.NEW_CHAIN, table, attribute(3, device), attached, attribute(7, "filter"))]
     chain = attribute(2, device)

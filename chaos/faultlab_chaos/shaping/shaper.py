@@ -32,19 +32,22 @@ from faultlab_chaos.traffic import dns
 
 _TICK_S: Final = 0.25
 _LINGER_S: Final = 0.2
-"""An unused detour stays this long, for the packets that are still on it."""
+"""How long an unused detour stays, for the packets that are still on it."""
 _REMOVAL_S: Final = 1.5
 """An interface that is still there this long after its removal began is a leftover."""
 _SETUP_S: Final = 0.4
-"""The time for new detours in one request. The agent waits for the answer, and its other leases with it."""
+"""The time that one request may spend on new detours.
+
+The agent waits for the reply, and so do its other leases.
+"""
 _MIN_NEW_PODS: Final = 16
-"""So many get their detour in one request, however long that takes."""
+"""The number of pods that get their detour in one request, even if that exceeds the time budget."""
 _KEPT_COUNTERS: Final = 256
 """Counters outlive their faults, so the final numbers can be read. The least recently renewed go first."""
 
 
 class _Place(NamedTuple):
-    """A pod has a detour for each direction."""
+    """Identifies a detour by its network namespace and direction. A pod has a detour for each direction."""
 
     inode: int
     outgoing: bool
@@ -56,9 +59,11 @@ class _Place(NamedTuple):
 
 @dataclass
 class _Pod:
+    """One pod's detour for one direction, with the leases and filters that use it."""
+
     detour: Detour
     leases: dict[tuple[str, str], Lease] = field(default_factory=dict)
-    """By owner and injection."""
+    """The leases by owner and injection id."""
     filters: dict[tuple[str, str], Filter] = field(default_factory=dict)
     changed_at: float = 0.0
 
@@ -77,18 +82,19 @@ class Shaper:
         return not self._pods
 
     def answer(self, request: Request) -> Reply:
+        """Carries out a request of the agent, and returns the requested states or counters."""
         self._count_dropped()
         self._removed = {name: at for name, at in self._removed.items() if time.monotonic() - at < _REMOVAL_S}
         if request.counters_of is not None:
             return Reply(request.number, counters=self._counters.get(request.counters_of))
         failures = [] if request.owner is None else self._replace(request.owner, request.leases)
         now = time.monotonic()
-        active = [
-            InjectionState(name, owner, lease.rule.pod, True, "", int((lease.until - now) * 1000))
-            for pod in self._pods.values()
-            for (owner, name), lease in pod.leases.items()
-            if request.owner in (None, owner) and lease.until > now
-        ]
+        active: list[InjectionState] = []
+        for pod in self._pods.values():
+            for (owner, injection_id), lease in pod.leases.items():
+                if request.owner in (None, owner) and lease.until > now:
+                    remaining_ms = int((lease.until - now) * 1000)
+                    active.append(InjectionState(injection_id, owner, lease.rule.pod, True, "", remaining_ms))
         interfaces = (*(pod.detour.name for pod in self._pods.values()), *self._removed)
         return Reply(request.number, (*active, *failures), interfaces=interfaces)
 
@@ -101,60 +107,69 @@ class Shaper:
 
     def remove_unused(self) -> None:
         """Removes detours in the background: for each, the kernel waits for tens of milliseconds."""
-        for place, pod in list(self._pods.items()):
+        for key, pod in list(self._pods.items()):
             if not pod.leases and time.monotonic() - pod.changed_at > _LINGER_S:
-                self._forwarder.detach(self._pods.pop(place).detour.index)
+                self._forwarder.detach(self._pods.pop(key).detour.index)
                 self._removed[pod.detour.name] = time.monotonic()
                 threading.Thread(target=pod.detour.close, daemon=True).start()
 
     def _replace(self, owner: str, leases: tuple[Lease, ...]) -> list[InjectionState]:
-        """Replaces one owner's leases, and returns those that could not be applied."""
-        wanted: dict[_Place, list[Lease]] = {
-            place: [] for place, pod in self._pods.items() if any(key[0] == owner for key in pod.leases)
-        }
+        """Replaces one owner's leases, and returns the states of those that could not be applied."""
+        # A detour on which the owner has no lease any more keeps an empty list, which removes its old leases.
+        wanted: dict[_Place, list[Lease]] = {}
+        for detour_key, pod in self._pods.items():
+            if any(key[0] == owner for key in pod.leases):
+                wanted[detour_key] = []
         for lease in leases:
             wanted.setdefault(_Place.of(lease), []).append(lease)
-        failures = []
-        deadline, known = time.monotonic() + _SETUP_S, len(self._pods)
+        failures: list[InjectionState] = []
+        deadline, pods_before = time.monotonic() + _SETUP_S, len(self._pods)
         # Renewals go first.
-        for place in sorted(wanted, key=lambda place: place not in self._pods):
-            some, is_new = wanted[place], place not in self._pods
-            if is_new and len(self._pods) >= known + _MIN_NEW_PODS and time.monotonic() > deadline:
+        for detour_key in sorted(wanted, key=lambda candidate: candidate not in self._pods):
+            own_leases, is_new = wanted[detour_key], detour_key not in self._pods
+            if is_new and len(self._pods) >= pods_before + _MIN_NEW_PODS and time.monotonic() > deadline:
                 waiting = "its turn has not come: the node's packet shaper is still preparing other pods"
-                failures += [InjectionState(x.rule.id, owner, x.rule.pod, False, waiting) for x in some]
+                failures += _make_failed_states(owner, own_leases, waiting)
                 continue
             try:
-                pod = self._pod_for(some[0]) if some else self._pods[place]
+                pod = self._pod_for(own_leases[0]) if own_leases else self._pods[detour_key]
                 others = {key: lease for key, lease in pod.leases.items() if key[0] != owner}
                 try:
-                    self._update(pod, others | {(owner, lease.rule.id): lease for lease in some})
+                    self._update(pod, others | {(owner, lease.rule.id): lease for lease in own_leases})
                 except OSError:
                     self._update(pod, others)
                     raise
             except (ChaosError, OSError) as error:
-                failures += [InjectionState(x.rule.id, owner, x.rule.pod, False, _why(error)) for x in some]
+                failures += _make_failed_states(owner, own_leases, _why(error))
         return failures
 
     def _pod_for(self, lease: Lease) -> _Pod:
-        place = _Place.of(lease)
-        pod = self._pods.get(place)
+        """Returns the pod of a lease, creating its detour if it is missing or broken.
+
+        Raises ChaosError or OSError.
+        """
+        key = _Place.of(lease)
+        pod = self._pods.get(key)
         if pod is not None and pod.detour.intact:
             return pod
         if pod is not None:
-            self._forwarder.detach(self._pods.pop(place).detour.index)
+            self._forwarder.detach(self._pods.pop(key).detour.index)
             pod.detour.close()
         with NetworkNamespace(f"/proc/{lease.pid}/ns/net") as namespace:
             if namespace.inode != lease.inode:
                 raise NamespaceRefused("the pod's container has just ended")
-            detour = Detour(namespace, outgoing=place.outgoing)
-            made = self._pods[place] = _Pod(detour, pod.leases if pod else {})
-        return made
+            detour = Detour(namespace, outgoing=key.outgoing)
+            new_pod = self._pods[key] = _Pod(detour, pod.leases if pod else {})
+        return new_pod
 
     def _update(self, pod: _Pod, leases: dict[tuple[str, str], Lease]) -> None:
-        filters = {}
+        """Makes `leases` the pod's only leases, and updates its filters and nftables sets. Raises OSError."""
+        filters: dict[tuple[str, str], Filter] = {}
         for key, lease in leases.items():
-            counters, known = self._counters_for(lease), pod.filters.get(key)
-            filters[key] = known if known and known.takes(lease.rule) else Filter(lease.rule, counters)
+            counters, existing = self._counters_for(lease), pod.filters.get(key)
+            filters[key] = (
+                existing if existing and existing.takes(lease.rule) else Filter(lease.rule, counters)
+            )
         if filters != pod.filters:
             for ended in set(pod.filters.values()) - set(filters.values()):
                 ended.heal()
@@ -180,11 +195,18 @@ class Shaper:
         return {effect.name: counters.effects.setdefault(effect.name, Counter()) for effect in rule.effects}
 
     def _count_dropped(self) -> None:
-        """Nobody knows whose packets a full ring lost, so every active fault reports them."""
+        """Charges the packets that a full ring lost to every active fault, as their owner is unknown."""
         if dropped := self._forwarder.take_dropped():
-            active = {each.rule.id: each for pod in self._pods.values() for each in pod.filters.values()}
-            for each in active.values():
-                next(iter(each.counters.values())).overflow += dropped
+            filter_by_fault: dict[str, Filter] = {}
+            for pod in self._pods.values():
+                for packet_filter in pod.filters.values():
+                    filter_by_fault[packet_filter.rule.id] = packet_filter
+            for packet_filter in filter_by_fault.values():
+                next(iter(packet_filter.counters.values())).overflow += dropped
+
+
+def _make_failed_states(owner: str, leases: list[Lease], message: str) -> list[InjectionState]:
+    return [InjectionState(lease.rule.id, owner, lease.rule.pod, False, message) for lease in leases]
 
 
 def _why(error: Exception) -> str:
@@ -212,7 +234,7 @@ def _serve(agent: socket.socket, shaper: Shaper) -> None:
 
 
 def _forward(forwarder: Forwarder) -> None:
-    """Without its data path the shaper would swallow packets, so a failure there ends the process."""
+    """Runs the forwarder, and ends the process if it fails, because the shaper would then swallow packets."""
     try:
         forwarder.run()
     except Exception:

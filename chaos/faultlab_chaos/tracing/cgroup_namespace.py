@@ -16,6 +16,6 @@ def enter_node_cgroup_namespace(proc: Path = Path("/proc")) -> None:
     """
     node = proc / "1/ns/cgroup"
     if node.samefile(proc / "thread-self/ns/cgroup"):
-        return  # Entering would need privileges that an ordinary user's world lacks.
+        return  # Entering would need privileges that an ordinary user's embedded world lacks.
     with node.open("rb") as namespace:
         setns(namespace.fileno(), CLONE_NEWCGROUP)

@@ -22,16 +22,16 @@ from faultlab_chaos.tracing.processes import status_of, tree_of
 _WORKER: Final = (
     "import sys; sys.path.append(sys.argv[1]); import faultlab_chaos.tracing.worker as w; w.main()"
 )
-"""Run without site-packages, which would take longer than the rest of its start."""
+"""The worker's program. It runs without site-packages, which would take longer than the rest of its start."""
 ANSWER_S: Final = 0.8
-"""A container with thousands of threads is held within a tenth of it."""
+"""The timeout for a worker's reply. A container with thousands of threads is stopped within a tenth of it."""
 
 MOMENT_MS: Final = 1000
-"""The lease of a momentary hold: what it lasts at most if the agent is stopped meanwhile."""
+"""The lease of a brief pause, which limits the pause if the agent is stopped meanwhile."""
 
 _numbers: Final = itertools.count(1)
 _workers: Final[dict[Container, "_Worker"]] = {}
-"""Shared by all injectors, because a process can have only one tracer."""
+"""The worker of each container. It is shared by all injectors, because a process can have only one tracer."""
 _workers_lock: Final = threading.Lock()
 
 
@@ -41,7 +41,7 @@ class Report(msgspec.Struct):
     problem: str = "the tracer has not reported yet"
     """Why the effect is not proven; empty if it is."""
     reached_unix_ns: int = 0
-    """When the container reached the trigger's moment; 0 until then."""
+    """The wall time at which the container reached the trigger's failpoint, or 0 until then."""
     counters: dict[str, float] = {}
     damage: list[Damage] = []
     ended: bool = False
@@ -70,15 +70,15 @@ class _Worker:
                 self._input.write(json.dumps(request).encode() + b"\n")
 
     def ask(self, timeout_s: float, **request: object) -> str:
-        """Returns why the request failed; empty if it did not."""
+        """Sends a request and waits for its reply. Returns why it failed, or an empty string on success."""
         number, deadline = next(_numbers), time.monotonic() + timeout_s
         with self.lock:
             self.send(request=number, **request)
             while message := self._receive(deadline):
                 if message.get("answer") == number:
                     return str(message["error"])
-        what = "has ended" if self.gone else f"did not answer within {timeout_s:g} s"
-        return f"the container's tracer {what}"
+        failure = "has ended" if self.gone else f"did not answer within {timeout_s:g} s"
+        return f"the container's tracer {failure}"
 
     def read_reports(self) -> None:
         with self.lock:
@@ -118,7 +118,7 @@ class _Worker:
 
 
 class Hold:
-    """One effect in one container."""
+    """The agent's handle on one leased effect of a container's tracer."""
 
     def __init__(self, worker: _Worker, container: Container, timeout_s: float) -> None:
         self.container = container
@@ -135,11 +135,11 @@ class Hold:
 
     @property
     def ended(self) -> bool:
-        """Whether it is over: its lease expired, or the container or the worker has ended."""
+        """Whether the effect is over: its lease expired, or the container or the worker has ended."""
         return self.report.ended or self._worker.gone
 
     def begin(self, request: Mapping[str, object]) -> None:
-        """Raises KernelRefused, and then nothing of it is left."""
+        """Starts the effect. On failure it cleans up and raises KernelRefused."""
         with self._worker.lock:
             self._worker.reports[self._name] = Report()
             if error := self._worker.ask(self._timeout_s, start=self._name, **request):
@@ -147,7 +147,7 @@ class Hold:
                 raise KernelRefused(error)
 
     def renew(self, lease_ms: int) -> None:
-        """Extends the lease, counting from now; of no effect on one that has ended."""
+        """Extends the lease, counting from now. Does nothing if the effect has ended."""
         self._worker.send(renew=self._name, lease=lease_ms / 1000)
 
     def write(self, process: int, contents: Mapping[int, bytes]) -> None:
@@ -157,7 +157,10 @@ class Hold:
             raise KernelRefused(f"cannot write into the memory of process {process}: {error}")
 
     def map_pages(self, process: int, address: int, scratch: int) -> None:
-        """See `Tracee.map_pages`. Raises KernelRefused."""
+        """Maps a writable and an executable page into a stopped process; see `Tracee.map_pages`.
+
+        Raises KernelRefused.
+        """
         if error := self._edit(process=process, map=address, scratch=scratch):
             raise KernelRefused(f"cannot map an executable page into process {process}: {error}")
 
@@ -166,7 +169,7 @@ class Hold:
         return self._worker.ask(self._timeout_s, **request)
 
     def end(self) -> None:
-        """The effect is over when this returns, and `report` is final. A worker that hangs is killed."""
+        """Ends the effect, and waits until it is over and `report` is final. Kills a worker that hangs."""
         worker = self._worker
         with worker.lock:
             if self._final is None:
@@ -180,7 +183,7 @@ class Hold:
 
 
 class Holder:
-    """Starts effects. Not for two threads at once."""
+    """Attaches tracers to containers and starts effects in them. Not thread-safe."""
 
     def __init__(self, timeout_s: float | None = None) -> None:
         self._timeout_s = timeout_s or ANSWER_S
@@ -188,13 +191,13 @@ class Holder:
         self._late_spare: subprocess.Popen[bytes] | None = None
 
     def warm(self) -> None:
-        """Keeps a worker ready: starting one takes longer than attaching it."""
+        """Starts a spare worker unless one is running, because starting takes longer than attaching."""
         if self._spare is None or self._spare.poll() is not None:
             self.close()
             self._spare = _start()
 
     def split(self) -> "Holder":
-        """Returns a holder for another thread, which takes over the spare worker."""
+        """Returns a new attacher for another thread, which takes over the spare worker."""
         other = Holder(self._timeout_s)
         other._spare, self._spare = self._spare, None
         other.warm()
@@ -216,7 +219,10 @@ class Holder:
         settings: Mapping[str, object] | None = None,
         trigger: Trigger | None = None,
     ) -> Hold:
-        """Starts one of `effects.table.EFFECTS`, or arms it if there is a trigger. Raises KernelRefused."""
+        """Starts one of `effects.table.EFFECTS` in the container, or arms it if there is a trigger.
+
+        Raises KernelRefused.
+        """
         request = {
             "effect": effect,
             "settings": settings or {},
@@ -246,18 +252,21 @@ class Holder:
         return self._begin(worker, container, request)
 
     def _begin(self, worker: _Worker, container: Container, request: Mapping[str, object]) -> Hold:
-        hold = Hold(worker, container, self._timeout_s)
-        hold.begin(request)
-        return hold
+        attachment = Hold(worker, container, self._timeout_s)
+        attachment.begin(request)
+        return attachment
 
     @contextmanager
     def still(self, container: Container) -> Iterator[Hold]:
-        """Pauses the container inside the block; its other effects go on. Raises KernelRefused."""
-        hold = self.hold(container, _momentary_lease_ms(self._timeout_s))
+        """Pauses the container for the duration of the block.
+
+        Its other effects continue. Raises KernelRefused.
+        """
+        attachment = self.hold(container, _momentary_lease_ms(self._timeout_s))
         try:
-            yield hold
+            yield attachment
         finally:
-            hold.end()
+            attachment.end()
 
     def close(self) -> None:
         """Ends the spare worker."""
@@ -268,7 +277,10 @@ class Holder:
 
 
 def stray_tracer(container: Container) -> str:
-    """Describes a worker that the kernel shows on the container although no fault needs it; else empty."""
+    """Describes a worker that still traces the container although no fault needs it.
+
+    Empty if there is none.
+    """
     if (worker := _workers.get(container)) is not None:
         with worker.lock:
             worker.read_reports()
@@ -292,8 +304,7 @@ def _start() -> "subprocess.Popen[bytes]":
 
 
 def state_of(process: int) -> str:
-    """Returns the state that the kernel reports: `t` for one that a tracer holds, empty where there is
-    none."""
+    """Returns the state letter of a process, such as `t` if a tracer has stopped it. Empty if it is gone."""
     try:
         stat = Path(f"/proc/{process}/stat").read_text(encoding="utf-8", errors="replace")
     except OSError:

@@ -1,4 +1,4 @@
-"""The memory of a running process, through /proc. Every failure is a KernelRefused."""
+"""Reads and writes the memory of a running process through /proc. Every failure raises KernelRefused."""
 
 import os
 from collections.abc import Iterator
@@ -23,7 +23,7 @@ def regions(process: int) -> list[Region]:
     """Lists memory regions in address order."""
     with _refusing(process):
         lines = Path(f"/proc/{process}/maps").read_bytes().splitlines()
-    found = []
+    found: list[Region] = []
     for line in lines:
         addresses, permissions, _, _, _, *name = line.decode(errors="replace").split(maxsplit=5)
         start, end = addresses.split("-")
@@ -40,7 +40,10 @@ def read(process: int, address: int, length: int) -> bytes:
 
 
 def write(process: int, address: int, content: bytes) -> None:
-    """Some kernels refuse this for read-only pages: see `vdso.is_writable`."""
+    """Writes into a process's memory.
+
+    Some kernels refuse this for read-only pages: see `vdso.is_writable`.
+    """
     with _refusing(process), open(f"/proc/{process}/mem", "r+b", buffering=0) as memory:
         os.pwrite(memory.fileno(), content, address)
 

@@ -1,7 +1,7 @@
-"""The tracer's side of named moments; the program's side is `faultlab.runtime.moments`.
+"""The tracer's side of failpoints; the program's side is `faultlab.runtime.moments`.
 
-A program reports a moment by queueing SIGWINCH for its own thread, with the CRC-32 of the name as the value.
-To spare it that while nobody waits, it may offer a page of flags: a memfd called `faultlab-moments`.
+A program reports a failpoint by queueing SIGWINCH for its own thread, with the name's CRC-32 as the value.
+To avoid that cost while nobody waits, it may offer a page of flags: a memfd called `faultlab-moments`.
 """
 
 import os
@@ -13,18 +13,19 @@ from faultlab_chaos.tracing.processes import tree_of
 from faultlab_chaos.tracing.tracee import Tracee
 
 UNNAMED = "beforeWrite"
-"""The moment that a SIGWINCH without a value means."""
+"""The failpoint that a SIGWINCH without a value means."""
 _PAGE = "/memfd:faultlab-moments (deleted)"
 _FLAG_BYTES = 4096
 _SI_QUEUE = -1
 
 
 def code_of(name: str) -> int:
+    """Returns the number by which a signal names this failpoint."""
     return zlib.crc32(name.encode())
 
 
 def reported_by(tracee: Tracee) -> int:
-    """Returns the code of the moment at which a thread has stopped with SIGWINCH."""
+    """Returns the code of the failpoint at which a thread has stopped with SIGWINCH."""
     origin, value = tracee.signal_info()
     return value if origin == _SI_QUEUE else code_of(UNNAMED)
 
@@ -48,7 +49,9 @@ class Flags:
                     self._pages[process] = os.open(page, os.O_WRONLY | os.O_NONBLOCK)
 
     def write(self, codes: Collection[int]) -> None:
-        """Asks for exactly these moments, and acknowledges the last one reported."""
+        """Asks the program to report exactly these failpoints, and acknowledges the last one that it
+        reported.
+        """
         flags = bytearray(_FLAG_BYTES)
         for code in codes:
             flags[0] = flags[1] = flags[2 + code % (_FLAG_BYTES - 2)] = 1

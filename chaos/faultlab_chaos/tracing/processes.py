@@ -3,6 +3,7 @@
 import os
 import time
 from contextlib import suppress
+from itertools import chain
 
 _FORKED_WITHOUT_EXEC = 0x40
 """The kernel's PF_FORKNOEXEC."""
@@ -16,14 +17,15 @@ def started_ticks(process: int) -> int:
 
 
 def awaits_exec(process: int) -> bool:
-    """Whether the process still runs the program that forked it. Raises OSError."""
+    """Returns whether the process still runs the program that forked it. Raises OSError."""
     with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stat:
         return bool(int(stat.read().rpartition(")")[2].split()[6]) & _FORKED_WITHOUT_EXEC)
 
 
 def ancestors() -> set[int]:
     """Returns this process and its ancestors, which must never be traced."""
-    found, process = set(), os.getpid()
+    found: set[int] = set()
+    process = os.getpid()
     while process and process not in found:
         found.add(process)
         with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stat:
@@ -32,23 +34,24 @@ def ancestors() -> set[int]:
 
 
 def threads_of(process: int) -> set[int]:
-    """All threads of the process and of its descendants, at this instant."""
-    return {thread for threads in tree_of(process).values() for thread in threads}
+    """Returns the current thread ids of the process and of its descendants."""
+    return set(chain.from_iterable(tree_of(process).values()))
 
 
 def tree_of(process: int) -> dict[int, list[int]]:
-    """The process and its descendants, each with its threads."""
+    """Returns the thread ids of the process and of each of its descendants, by pid."""
     found: dict[int, list[int]] = {}
     processes = [process]
-    for one in processes:
+    # The list grows during the loop, which makes this a breadth-first search.
+    for pid in processes:
         try:
-            own = [int(name) for name in os.listdir(f"/proc/{one}/task")]
+            threads = [int(name) for name in os.listdir(f"/proc/{pid}/task")]
         except OSError:
             continue
-        found[one] = own
-        for thread in own:
+        found[pid] = threads
+        for thread in threads:
             try:
-                with open(f"/proc/{one}/task/{thread}/children", encoding="ascii") as children:
+                with open(f"/proc/{pid}/task/{thread}/children", encoding="ascii") as children:
                     processes += [int(child) for child in children.read().split()]
             except OSError:
                 continue
@@ -56,10 +59,11 @@ def tree_of(process: int) -> dict[int, list[int]]:
 
 
 def status_of(thread: int) -> dict[str, str]:
-    """Returns the fields of /proc/PID/status; none if the thread is gone."""
+    """Returns the fields of /proc/PID/status, or an empty dict if the thread is gone."""
     try:
         with open(f"/proc/{thread}/status", encoding="utf-8", errors="replace") as lines:
-            return {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
+            fields = (line.partition(":") for line in lines)
+            return {name: value.strip() for name, _, value in fields}
     except OSError:
         return {}
 

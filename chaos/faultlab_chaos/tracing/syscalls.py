@@ -13,7 +13,7 @@ from faultlab_chaos.tracing.tracee import ptrace
 
 
 def numbers(*names: str) -> frozenset[int]:
-    """Leaves out the calls that this architecture does not have."""
+    """Returns the numbers of the named system calls, without those that this architecture lacks."""
     return frozenset(NATIVE.calls[name] for name in names if name in NATIVE.calls)
 
 
@@ -42,17 +42,17 @@ NOT_ON_DISK = ("/proc/", "/sys/", "/dev/", "/memfd:")
 _LOG_OUTPUT = (1, 2)
 
 Inode = tuple[int, int]
-"""A file's device and its number there."""
+"""A file's device and inode number."""
 
 
 def inode_of(file: str | int) -> Inode:
-    """Raises OSError."""
+    """Returns the device and inode number of a path or descriptor. Raises OSError."""
     status = os.stat(file)
     return status.st_dev, status.st_ino
 
 
 def untagged(address: int) -> int:
-    """On arm64 the top byte of a pointer may be a tag."""
+    """Returns the address without its top byte, which may be a pointer tag on arm64."""
     return address & (2**56 - 1)
 
 
@@ -94,7 +94,7 @@ class OpenFile:
 
 
 def open_files(process: int) -> list[OpenFile]:
-    """Empty if the process has ended, or may not be inspected."""
+    """Returns a process's file descriptors. The list is empty if it has ended or may not be inspected."""
     try:
         return [OpenFile(process, int(name)) for name in os.listdir(f"/proc/{process}/fd")]
     except OSError:
@@ -110,9 +110,9 @@ class Call(OpenFile):
         self.arguments = arguments
         self.entered_at = time.monotonic()
         self.error: int = 0
-        """The errno with which the tracer has failed it."""
+        """The errno with which the tracer has failed the call, or 0."""
         self.late_s: float | None = None
-        """How much longer than requested it was delayed; None until the delay is over."""
+        """How much longer than requested the call was delayed. None until the delay is over."""
 
     @property
     def write_flags(self) -> int:
@@ -120,7 +120,7 @@ class Call(OpenFile):
 
     @property
     def syncs(self) -> bool:
-        """Whether it makes data durable: an fsync, or a synchronous write. Raises OSError."""
+        """Whether the call makes data durable: an fsync, or a synchronous write. Raises OSError."""
         if self.number not in WRITES:
             return self.number in SYNCS
         return bool(self.write_flags & (RWF_DSYNC | RWF_SYNC) or self.position_and_flags[1] & os.O_DSYNC)

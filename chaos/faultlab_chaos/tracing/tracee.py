@@ -34,7 +34,7 @@ _libc.ptrace.restype = ctypes.c_long
 
 
 def ptrace(request: int, thread: int, data: int = 0, *, address: int = 0) -> int:
-    """See ptrace(2)."""
+    """Makes a ptrace(2) request and returns its result. Raises OSError."""
     ctypes.set_errno(0)  # PEEK may return -1 as a value.
     result: int = _libc.ptrace(request, thread, address, data)
     if result == -1 and (number := ctypes.get_errno()):
@@ -51,7 +51,9 @@ class Tracee:
 
     def read(self, address: int, length: int) -> bytes:
         words = range(address, address + length, _WORD)
-        return b"".join(struct.pack("<q", ptrace(PEEK, self.thread, address=at)) for at in words)[:length]
+        return b"".join(
+            struct.pack("<q", ptrace(PEEK, self.thread, address=word_address)) for word_address in words
+        )[:length]
 
     def write(self, address: int, content: bytes) -> bytes:
         """Writes regardless of page protection, and returns what was there before."""
@@ -59,8 +61,8 @@ class Tracee:
         words = range(address - skipped, address + len(content), _WORD)
         before = self.read(words.start, len(words) * _WORD)
         after = before[:skipped] + content + before[skipped + len(content) :]
-        for at, (word,) in zip(words, struct.iter_unpack("<q", after), strict=True):
-            ptrace(POKE, self.thread, word, address=at)
+        for word_address, (word,) in zip(words, struct.iter_unpack("<q", after), strict=True):
+            ptrace(POKE, self.thread, word, address=word_address)
         return before[skipped : skipped + len(content)]
 
     def map_pages(self, address: int, scratch: int) -> None:
@@ -118,9 +120,9 @@ class Tracee:
             self._run_to_interrupt()
         saved, other_sets, mask = self.registers(), NATIVE.lost_in_calls(self), ctypes.c_long()
         ptrace(GET_MASK, self.thread, ctypes.addressof(mask), address=_WORD)
-        code, calling = NATIVE.calling(self, mask.value, scratch, NATIVE.calls[name], arguments)
+        code, call_registers = NATIVE.calling(self, mask.value, scratch, NATIVE.calls[name], arguments)
         borrowed = self.write(scratch, code)
-        self.set_registers(calling)
+        self.set_registers(call_registers)
         self._set_mask(-1)  # Signals stay pending: no handler may run in a process that is paused.
         self._run_to_syscall_stop()  # entry
         self._run_to_syscall_stop()  # exit
@@ -135,7 +137,7 @@ class Tracee:
             raise OSError(-result, os.strerror(-result))
 
     def _run_to_interrupt(self) -> None:
-        """From a call's exit to the kind of stop after which the kernel restarts an interrupted call."""
+        """Resumes from a call's exit to the kind of stop at which the kernel restarts interrupted calls."""
         ptrace(INTERRUPT, self.thread)
         self._resume(CONT)
 

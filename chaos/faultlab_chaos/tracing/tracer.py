@@ -7,6 +7,7 @@ import signal
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from itertools import chain
 from typing import Any
 
 from faultlab_chaos.tracing import moments, tracee
@@ -23,7 +24,7 @@ _HARDWARE_FAULTS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)
 
 
 class Tracer:
-    """Only one thread may use it, as ptrace requires."""
+    """Traces one container with ptrace. Only one thread may use it, as ptrace requires."""
 
     def __init__(self, process: int, started: int, on_moment: Callable[[int], None]) -> None:
         """Attaches to the process and its descendants without stopping them. Raises Refused."""
@@ -36,7 +37,10 @@ class Tracer:
             raise Refused("the container has ended") from error
         self.process = process
         self.exit_code: int | None = None
-        """Negative for a signal. The process's parent learns of the exit only once the tracer is gone."""
+        """The container's exit code, negative for a signal.
+
+        The parent learns of the exit only once the tracer is gone.
+        """
         self.wake_at = math.inf
         """When the next delayed call is due."""
         self._on_moment = on_moment
@@ -57,17 +61,20 @@ class Tracer:
     def configure(self, effects: list[Effect]) -> None:
         """Sets the active effects. Call it again whenever one of them changes `holding`."""
         holding = any(effect.holding for effect in effects)
-        intercepted = frozenset(number for effect in effects for number in effect.intercepts)
+        intercepted = frozenset(chain.from_iterable(effect.intercepts for effect in effects))
         if (holding and not self._holding) or (intercepted and not self._intercepted):
             for thread in self._threads - self._stopped.keys():
                 with suppress(ProcessLookupError):
                     ptrace(tracee.INTERRUPT, thread)
         self._effects, self._holding, self._intercepted = effects, holding, intercepted
-        for _, concerned in (*self._entering.values(), *self._executing.values()):
-            concerned[:] = [effect for effect in concerned if effect in effects]
+        for _, call_effects in (*self._entering.values(), *self._executing.values()):
+            call_effects[:] = [effect for effect in call_effects if effect in effects]
 
     def step(self) -> None:
-        """Collects all threads that have stopped, then resumes those that may go on. Does not block."""
+        """Collects all threads that have stopped, and then resumes those that may continue.
+
+        Does not block.
+        """
         self._collect()
         self.wake_at = math.inf
         for thread in list(self._stopped):
@@ -80,10 +87,12 @@ class Tracer:
 
     def edit(self, request: dict[str, Any]) -> None:
         """Writes or maps memory in a stopped process. Raises Refused or OSError."""
-        own = self._stopped.keys() & tree_of(request["process"]).get(request["process"], [])
+        stopped_threads = self._stopped.keys() & tree_of(request["process"]).get(request["process"], [])
         # A thread that is stopped inside fork or clone cannot start another system call.
         usable = [
-            Tracee(each, self._stopped[each]) for each in own if self._stopped[each] >> 16 in (0, EVENT_STOP)
+            Tracee(thread, self._stopped[thread])
+            for thread in stopped_threads
+            if self._stopped[thread] >> 16 in (0, EVENT_STOP)
         ]
         if not usable:
             raise Refused("it has ended, or is just forking")
@@ -102,6 +111,7 @@ class Tracer:
             self._record(chosen.thread, chosen.status)
 
     def _attach(self) -> None:
+        """Seizes all threads of the container, repeating until no new ones appear. Raises EffectRefused."""
         seen: set[int] = set()
         for _ in range(_MAX_ROUNDS):
             new = threads_of(self.process) - seen
@@ -113,6 +123,7 @@ class Tracer:
             raise Refused("the container has ended")
 
     def _collect(self) -> None:
+        """Handles all pending stops and exits of threads, without blocking."""
         while True:
             try:
                 event = os.waitid(os.P_ALL, 0, _PEEK | (os.WEXITED if self.exit_code is None else 0))
@@ -132,7 +143,10 @@ class Tracer:
                 self._record(*os.waitpid(thread, ALL_THREADS))
 
     def _take_stop(self, thread: int) -> None:
-        """Never reaps a thread that was killed meanwhile: that would pass its exit on to the parent."""
+        """Consumes and handles a thread's stop.
+
+        Never reaps a thread that was killed meanwhile, because that would pass its exit on to the parent.
+        """
         try:
             event = os.waitid(os.P_PID, thread, _PEEK & ~os.WNOWAIT)
             if event is None or event.si_code != os.CLD_TRAPPED:
@@ -167,22 +181,24 @@ class Tracer:
         if entering and value in self._intercepted:
             call = Call(thread, value, arguments)
             with suppress(OSError):  # Another thread has closed the descriptor.
-                concerned = [
-                    each for each in self._effects if value in each.intercepts and each.selects(call)
+                call_effects = [
+                    effect for effect in self._effects if value in effect.intercepts and effect.selects(call)
                 ]
-                if concerned:
-                    self._entering[thread] = call, concerned
+                if call_effects:
+                    self._entering[thread] = call, call_effects
         elif not entering and thread in self._executing:
-            call, concerned = self._executing.pop(thread)
+            call, call_effects = self._executing.pop(thread)
             if call.error:
                 # A seccomp filter also sees the skipped call, and may have replaced the error with its own.
                 Tracee(thread, 0).fail_call(call.error)
                 value = -call.error
-            for effect in concerned:
+            for effect in call_effects:
                 effect.after_call(call, value)
 
     def _on_exec(self, thread: int) -> None:
-        """A thread that calls exec takes over the id of the main thread, and its own id vanishes."""
+        """Handles an exec, in which the calling thread takes over the main thread's id and its own id
+        vanishes.
+        """
         former = ctypes.c_ulong()
         ptrace(tracee.GET_EVENT_MESSAGE, thread, ctypes.addressof(former))
         if former.value != thread:
@@ -199,7 +215,10 @@ class Tracer:
             self._resume(thread, self._stopped.pop(thread))
 
     def _on_hardware_fault(self, thread: int, number: int) -> None:
-        """The kernel does not kill a traced PID 1 for one, so it would repeat the instruction for ever."""
+        """Kills a PID 1 that has no handler for a hardware fault such as SIGSEGV.
+
+        The kernel does not kill a traced PID 1 for such a fault, so it would repeat the instruction forever.
+        """
         status = status_of(thread)
         is_init = status.get("NStgid", "").split()[-1:] == ["1"]
         if is_init and not int(status["SigCgt"], 16) >> (number - 1) & 1:
@@ -208,8 +227,11 @@ class Tracer:
                 os.kill(thread, signal.SIGKILL)
 
     def _is_delayed(self, thread: int) -> bool:
-        call, concerned = self._entering[thread]
-        due, now = call.entered_at + sum(effect.delay_s for effect in concerned), time.monotonic()
+        """Returns whether the thread's call must wait longer, and schedules `wake_at` for the end of its
+        delay.
+        """
+        call, call_effects = self._entering[thread]
+        due, now = call.entered_at + sum(effect.delay_s for effect in call_effects), time.monotonic()
         if now < due:
             self.wake_at = min(self.wake_at, due)
         elif call.late_s is None:
@@ -218,14 +240,14 @@ class Tracer:
 
     def _resume(self, thread: int, status: int) -> None:
         if thread in self._entering:
-            call, concerned = self._entering.pop(thread)
-            if concerned:
-                self._executing[thread] = call, concerned
-            if error := next((effect.error for effect in concerned if effect.error), 0):
+            call, call_effects = self._entering.pop(thread)
+            if call_effects:
+                self._executing[thread] = call, call_effects
+            if error := next((effect.error for effect in call_effects if effect.error), 0):
                 call.error = error
                 Tracee(thread, status).fail_call(error)
             else:
-                for effect in concerned:
+                for effect in call_effects:
                     effect.before_call(call)
         reason = status >> 8
         if reason >> 8 == EVENT_STOP and reason & 0xFF != signal.SIGTRAP:
@@ -236,7 +258,10 @@ class Tracer:
 
 
 def _seize(thread: int) -> bool:
-    """Returns False if the thread has ended. Raises Refused."""
+    """Attaches to a thread without stopping it.
+
+    Returns False if the thread has ended. Raises EffectRefused.
+    """
     try:
         ptrace(tracee.SEIZE, thread, _OPTIONS)
     except OSError as error:

@@ -1,7 +1,7 @@
 """The vDSO of a process: the kernel's code that tells it the time without a system call.
 
-Every process has the same, at an address of its own. What is written there concerns that process alone, and
-those that it forks from then on; one that it executes has a new vDSO.
+Every process has the same vDSO, at an address of its own. A change to it affects only that process and the
+children that it forks afterwards. A program that it executes gets a new vDSO.
 """
 
 import os
@@ -28,7 +28,7 @@ class Vdso(NamedTuple):
 
 
 def vdso_of(process: int) -> Vdso:
-    """Raises KernelRefused for a process that has none, has ended, or may not be inspected."""
+    """Reads a process's vDSO. Raises KernelRefused if it has none, has ended, or may not be inspected."""
     found = next((region for region in memory.regions(process) if region.name == "[vdso]"), None)
     if found is None:
         raise KernelRefused(f"process {process} has no vDSO")
@@ -37,7 +37,7 @@ def vdso_of(process: int) -> Vdso:
 
 @cache
 def is_writable() -> bool:
-    """Whether a vDSO can be written without tracing its process.
+    """Returns whether a vDSO can be written without tracing its process.
 
     Not with CONFIG_PROC_MEM_FORCE_PTRACE, CONFIG_PROC_MEM_NO_FORCE or the matching `proc_mem.force_override`.
     """
@@ -50,9 +50,9 @@ def is_writable() -> bool:
 
 
 def scratch_in(image: bytes) -> int:
-    """The offset of `NATIVE.scratch_bytes` executable bytes that only debuggers read. Raises KernelRefused.
+    """Returns the offset of `NATIVE.scratch_bytes` executable bytes that only debuggers read.
 
-    They are the section headers, with as much of what surrounds them as is needed.
+    They are the section headers, with as much of their surroundings as is needed. Raises KernelRefused.
     """
     (sections,) = struct.unpack_from("<Q", image, 40)
     offset = min(int(sections), len(image) - NATIVE.scratch_bytes)
@@ -62,13 +62,16 @@ def scratch_in(image: bytes) -> int:
 
 
 def _segments(image: bytes) -> list[tuple[int, int, int]]:
-    """The kind, offset and size of each."""
+    """Returns the type, offset and size of each ELF segment."""
     headers, count = struct.unpack_from("<Q", image, 32)[0], struct.unpack_from("<H", image, 56)[0]
     return [struct.unpack_from("<I4xQ16xQ", image, at) for at in range(headers, headers + 56 * count, 56)]
 
 
 def functions(image: bytes) -> dict[str, int]:
-    """Name -> offset of what a vDSO offers. Raises KernelRefused for one of another make."""
+    """Returns the offset of each symbol in a vDSO image, by name.
+
+    Raises KernelRefused for an unknown layout.
+    """
     if not image.startswith(_ELF_64):
         raise KernelRefused("the vDSO is not that of a 64-bit process")
     tables: dict[int, int] = {}
@@ -78,7 +81,7 @@ def functions(image: bytes) -> dict[str, int]:
     symbols, strings = tables.get(_SYMBOLS, 0), tables.get(_STRINGS, 0)
     if not 0 < symbols < strings < len(image):
         raise KernelRefused("the vDSO has no symbol table in the expected place")
-    found = {}
+    found: dict[str, int] = {}
     for at in range(symbols, strings - _SYMBOL.size + 1, _SYMBOL.size):  # The names follow the symbols.
         name, _, _, _, offset, _ = _SYMBOL.unpack_from(image, at)
         found[image[strings + name : image.index(b"\0", strings + name)].decode("latin-1")] = offset

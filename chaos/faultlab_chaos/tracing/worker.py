@@ -1,6 +1,6 @@
 """The process that traces one container and runs its effects, each for as long as its lease is renewed.
 
-`holds.py` starts it ahead of time; it says {"ready": true} and reads lines of JSON. The first is
+`attachments.py` starts it ahead of time; it prints {"ready": true} and reads lines of JSON. The first is
 {"pid": 41, "started": 8123}, then:
 
     {"start": ID, "effect": "pause", "settings": {...}, "lease": 3.0, "moment": "", "nth": 1}
@@ -9,8 +9,8 @@
     {"process": 41, "write": [[ADDRESS, "HEX"], ...]}      while paused: see `Tracee.write`
     {"process": 41, "map": ADDRESS, "scratch": ADDRESS}    while paused: see `Tracee.map_pages`
 
-A request with "request": N is answered with {"answer": N, "error": "" or the reason}. Unasked, the worker
-sends {"report": ID, ...}: see `holds.Report`. It exits with its last effect, or when its input ends.
+A request with "request": N is answered with {"answer": N, "error": "" or the reason}. The worker also sends
+{"report": ID, ...} by itself (see `attachments.Report`), and exits with its last effect or its input's end.
 """
 
 import ctypes
@@ -73,8 +73,10 @@ class _Watchdog:
 
 
 class Worker:
+    """Runs the effects of one container, and handles the agent's requests for them."""
+
     def __init__(self, process: int, started: int) -> None:
-        """Raises Refused."""
+        """Attaches to the process and its descendants. Raises EffectRefused."""
         self._watchdog = _Watchdog()
         self._watchdog.set(time.monotonic() + 3 * GRACE_S)
         self._tracer = Tracer(process, started, self._on_moment)
@@ -86,6 +88,7 @@ class Worker:
         self._report_at = self._due_at = 0.0
 
     def run(self, requests: "_Input") -> None:
+        """Serves requests and steps the tracer until the last effect or the input ends."""
         tracer, readable = self._tracer, True
         while True:
             if readable:
@@ -158,6 +161,7 @@ class Worker:
         self._report(name, lease, ended=True)
 
     def _configure(self) -> None:
+        """Passes the active effects to the tracer, and the awaited failpoints to the program."""
         leases = self._leases.values()
         self._tracer.configure([lease.effect for lease in leases if lease.active])
         self._flags.write([moments.code_of(lease.moment) for lease in leases if not lease.active])

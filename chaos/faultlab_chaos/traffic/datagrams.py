@@ -15,7 +15,7 @@ from typing import Final
 from faultlab_chaos.contract.traffic import MARKING_BYTES, MAX_DATAGRAM_BYTES, Arrival, Train
 
 MAX_ARRIVALS: Final = 16_384
-"""For one receiver; further datagrams are ignored."""
+"""The maximum number of datagrams that one receiver records. Further datagrams are ignored."""
 _RECORD: Final = struct.Struct("!HHQ")
 _SEALED_BYTES: Final = _RECORD.size + 2
 _UDP: Final = struct.Struct("!4H")
@@ -47,18 +47,22 @@ def _sealed(record: bytes) -> bytes:
 
 
 def family_of(address: str) -> socket.AddressFamily:
-    """Raises OSError for anything but an IP address, so that no name is ever looked up."""
+    """Returns an IP address's family. Raises OSError for anything else, so that no name is ever looked up."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     socket.inet_pton(family, address)
     return family
 
 
 def send(trains: list[Train]) -> None:
-    """Sends from the calling thread's network. Raw sockets let a train use a source port that is taken."""
-    with ExitStack() as opened:
+    """Sends the trains from the calling thread's network.
+
+    Raw sockets let a train use a source port that is taken.
+    """
+    with ExitStack() as stack:
+        families = {family_of(train.address) for train in trains}
         senders = {
-            family: opened.enter_context(socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_UDP))
-            for family in {family_of(train.address) for train in trains}
+            family: stack.enter_context(socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_UDP))
+            for family in families
         }
         for sender in senders.values():
             sender.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _BUFFER_BYTES)
@@ -98,13 +102,15 @@ class Inbox:
 
 def bound(kind: socket.SocketKind) -> socket.socket:
     """Returns a non-blocking socket on a free port, for both families if the kernel has IPv6."""
-    both = socket.has_dualstack_ipv6()
-    made = socket.socket(socket.AF_INET6 if both else socket.AF_INET, kind | socket.SOCK_NONBLOCK)
+    is_dual_stack = socket.has_dualstack_ipv6()
+    new_socket = socket.socket(
+        socket.AF_INET6 if is_dual_stack else socket.AF_INET, kind | socket.SOCK_NONBLOCK
+    )
     try:
-        if both:
-            made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-        made.bind(("", 0))
+        if is_dual_stack:
+            new_socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+        new_socket.bind(("", 0))
     except OSError:
-        made.close()
+        new_socket.close()
         raise
-    return made
+    return new_socket

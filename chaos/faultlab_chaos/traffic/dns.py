@@ -1,4 +1,4 @@
-"""The parts of DNS (RFC 1035) and resolv.conf that are needed to ask one question, or to fail it."""
+"""Just enough of DNS (RFC 1035) and resolv.conf to send one query, or to make it fail."""
 
 import re
 import socket
@@ -40,7 +40,10 @@ class Response(NamedTuple):
 
 
 def read_lines(pid: int | str, name: str, max_bytes: int) -> list[str]:
-    """Reads a file as a process sees it. One that cannot be read counts as empty."""
+    """Returns the lines of a file as a process sees it, up to `max_bytes`.
+
+    An unreadable file counts as empty.
+    """
     path = Path(f"/proc/{pid}/root{name}")
     try:
         if not path.is_file():  # Opening a pipe would block.
@@ -53,18 +56,25 @@ def read_lines(pid: int | str, name: str, max_bytes: int) -> list[str]:
 
 def resolver_of(pid: int | str) -> Resolver:
     """Reads a process's resolv.conf."""
-    lines = [line.split() for line in read_lines(pid, "/etc/resolv.conf", 8192)]
-    servers = (word for line in lines if line[:1] == ["nameserver"] for word in line[1:2])
-    search = (word.strip(".").lower() for line in lines if line[:1] == ["search"] for word in line[1:])
-    options = " ".join(word for line in lines if line[:1] == ["options"] for word in line[1:])
-    ndots = re.findall(r"\bndots:([0-9]{1,2})", options) or ["1"]
+    servers: list[str] = []
+    search: list[str] = []
+    options: list[str] = []
+    for line in read_lines(pid, "/etc/resolv.conf", 8192):
+        keyword, *values = line.split() or [""]
+        if keyword == "nameserver":
+            servers += values[:1]
+        elif keyword == "search":
+            search += [domain.strip(".").lower() for domain in values]
+        elif keyword == "options":
+            options += values
+    ndots = re.findall(r"\bndots:([0-9]{1,2})", " ".join(options)) or ["1"]
     return Resolver(tuple(servers), tuple(search), int(ndots[-1]))
 
 
 def can_be_asked(name: str) -> bool:
     encoded = name.removesuffix(".").encode(errors="replace")
     labels = encoded.split(b".")
-    return len(encoded) <= _MAX_NAME_BYTES and all(0 < len(each) <= _MAX_LABEL_BYTES for each in labels)
+    return len(encoded) <= _MAX_NAME_BYTES and all(0 < len(label) <= _MAX_LABEL_BYTES for label in labels)
 
 
 def query(identifier: bytes, name: str, record_type: int) -> bytes:
@@ -80,35 +90,35 @@ def with_large_answers(message: bytes) -> bytes:
 
 
 def parse_response(message: bytes) -> Response | None:
-    """Returns None for anything but a response with one question."""
+    """Parses a response's header and question. Returns None for anything but a response with one question."""
     try:
         _, flags, questions, *_ = _HEADER.unpack_from(message)
-        labels, at = _name(message, _HEADER.size)
-        record_type, _ = struct.unpack_from("!HH", message, at)
+        labels, offset = _name(message, _HEADER.size)
+        record_type, _ = struct.unpack_from("!HH", message, offset)
     except (struct.error, IndexError):
         return None
     if not flags & _RESPONSE or questions != 1:
         return None
     outcomes = {code: outcome for outcome, code in _CODES.items()}
     name = b".".join(labels).decode(errors="replace").lower()
-    return Response(message[:2], name, record_type, outcomes.get(flags & 0xF, "refused"), at + 4)
+    return Response(message[:2], name, record_type, outcomes.get(flags & 0xF, "refused"), offset + 4)
 
 
 def first_address(message: bytes, response: Response) -> str:
     """Returns the first IPv4 address among the answers, or an empty string."""
-    return next((each for each in addresses(message, response) if ":" not in each), "")
+    return next((address for address in addresses(message, response) if ":" not in address), "")
 
 
 def addresses(message: bytes, response: Response) -> Iterator[str]:
     """Yields the IPv4 and IPv6 addresses among the answers."""
-    at = response.question_end
+    offset = response.question_end
     try:
         for _ in range(_HEADER.unpack_from(message)[3]):
-            _, at = _name(message, at)
-            record_type, _, _, length = _RECORD.unpack_from(message, at)
-            at += _RECORD.size + length
+            _, offset = _name(message, offset)
+            record_type, _, _, length = _RECORD.unpack_from(message, offset)
+            offset += _RECORD.size + length
             if record_type in _FAMILIES:
-                yield socket.inet_ntop(_FAMILIES[record_type], message[at - length : at])
+                yield socket.inet_ntop(_FAMILIES[record_type], message[offset - length : offset])
     except (struct.error, IndexError, ValueError):
         pass  # A truncated message has no further answers.
 
@@ -122,7 +132,7 @@ def failed(message: bytes, response: Response, outcome: ProbeOutcome) -> bytes:
 
 def _name(message: bytes, at: int) -> tuple[list[bytes], int]:
     """Returns the labels before any compression pointer, and the offset after the name."""
-    labels = []
+    labels: list[bytes] = []
     while 0 < (length := message[at]) <= _MAX_LABEL_BYTES:
         labels.append(message[at + 1 : at + 1 + length])
         at += 1 + length

@@ -16,7 +16,11 @@ _MAX_HEADER_CHARACTERS: Final = 4096
 
 
 async def fetch(client: socket.socket, request: Fetch) -> Fetched:
-    """`client` is a new TCP socket in the sending pod. Raises RequestRefused."""
+    """Sends the HTTP request over `client`, a new TCP socket in the sending pod, and returns the timed
+    response.
+
+    Raises RequestRefused if the request cannot be encoded.
+    """
     wait_s, began = request.wait_ms / 1000, time.monotonic()
     client.settimeout(wait_s)
     exchange = asyncio.ensure_future(asyncio.to_thread(_exchange, client, request))

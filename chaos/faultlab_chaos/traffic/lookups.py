@@ -12,7 +12,7 @@ from faultlab_chaos.traffic import dns
 
 _MAX_HOSTS_BYTES: Final = 1 << 20
 _MAX_SERVERS: Final = 3
-"""As in the C library."""
+"""The number of name servers that are tried, as in the C library."""
 
 Exchange: TypeAlias = Callable[[str, bytes], Awaitable[tuple[ProbeOutcome, bytes]]]
 """Sends a query to a name server from inside the pod, and returns the response."""
@@ -31,6 +31,7 @@ def hosts_of(pid: int) -> dict[str, list[str]]:
 
 
 async def look_up(name: str, hosts: dict[str, list[str]], resolver: dns.Resolver, ask: Exchange) -> Found:
+    """Resolves a name from `hosts`, or else tries each name server until one gives a definite answer."""
     if known := hosts.get(name.lower().rstrip(".")):
         return Found("ok", tuple(known))
     servers = [server for server in resolver.servers[:_MAX_SERVERS] if _is_address(server)]
@@ -44,6 +45,7 @@ async def look_up(name: str, hosts: dict[str, list[str]], resolver: dns.Resolver
 
 
 async def _search(name: str, resolver: dns.Resolver, server: str, ask: Exchange) -> Found:
+    """Queries one server for each candidate of the name, until one has addresses."""
     failure: ProbeOutcome = "nxdomain"
     for candidate in _candidates(name, resolver):
         queries = (_query(candidate, kind, server, ask) for kind in (dns.TYPE_A, dns.TYPE_AAAA))
@@ -58,7 +60,10 @@ async def _search(name: str, resolver: dns.Resolver, server: str, ask: Exchange)
 
 
 def _candidates(name: str, resolver: dns.Resolver) -> Iterator[str]:
-    """The order of resolv.conf(5): a name with fewer dots than `ndots` tries the search domains first."""
+    """Returns the full names to try, in the order of resolv.conf(5).
+
+    A name with fewer dots than `ndots` tries the search domains first.
+    """
     searched = [] if name.endswith(".") else [f"{name}.{domain}" for domain in resolver.search if domain]
     ordered = [name, *searched] if name.count(".") >= resolver.ndots else [*searched, name]
     return filter(dns.can_be_asked, ordered)
@@ -66,13 +71,13 @@ def _candidates(name: str, resolver: dns.Resolver) -> Iterator[str]:
 
 async def _query(name: str, record_type: int, server: str, ask: Exchange) -> Found:
     identifier = secrets.token_bytes(2)
-    outcome, answer = await ask(server, dns.with_large_answers(dns.query(identifier, name, record_type)))
+    outcome, reply = await ask(server, dns.with_large_answers(dns.query(identifier, name, record_type)))
     if outcome != "ok":
         return Found(outcome)
-    response = dns.parse_response(answer)
+    response = dns.parse_response(reply)
     if response is None or response.id != identifier:
         return Found("refused")
-    return Found(response.outcome, tuple(dns.addresses(answer, response)))
+    return Found(response.outcome, tuple(dns.addresses(reply, response)))
 
 
 def _is_address(text: str) -> bool:

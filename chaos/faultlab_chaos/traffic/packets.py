@@ -1,4 +1,4 @@
-"""Reads and forges IPv4 and IPv6 packets. Pure."""
+"""Reads and forges IPv4 and IPv6 packets. Does no I/O."""
 
 import struct
 from typing import Final, NamedTuple
@@ -14,13 +14,15 @@ _RST_ACK: Final = 0x14
 
 
 class Layout(NamedTuple):
+    """The transport protocol of a packet, and the offsets of its sections."""
+
     protocol: int
     """TCP or UDP; 0 for other protocols, and for a packet without a whole transport header."""
     transport: int
     """The offset after the IP header."""
     payload: int
     end: int
-    """The offset of any Ethernet padding."""
+    """The offset at which the packet ends, and any Ethernet padding begins."""
 
 
 def is_ipv4(packet: bytes) -> bool:
@@ -62,7 +64,7 @@ def ports_of(packet: bytes, layout: Layout) -> tuple[int, ...]:
 
 
 def reset_for(segment: bytes, layout: Layout) -> bytes:
-    """Returns the reset that the segment's sender could have sent in its place."""
+    """Returns the TCP reset that the segment's sender could have sent instead of the segment."""
     ports_and_numbers = segment[layout.transport : layout.transport + 12]
     header = ports_and_numbers + struct.pack("!BBHHH", _TCP_HEADER_BYTES << 2, _RST_ACK, 0, 0, 0)
     return _with_transport(segment, layout, header, checksum_at=16)
@@ -74,6 +76,7 @@ def with_udp_payload(datagram: bytes, layout: Layout, payload: bytes) -> bytes:
 
 
 def _with_transport(packet: bytes, layout: Layout, transport: bytes, checksum_at: int) -> bytes:
+    """Returns the packet with a new transport header and payload, and corrected lengths and checksums."""
     header = bytearray(packet[: layout.transport])
     if is_ipv4(packet):
         header[2:4] = (len(header) + len(transport)).to_bytes(2)
@@ -87,5 +90,8 @@ def _with_transport(packet: bytes, layout: Layout, transport: bytes, checksum_at
 
 
 def _checksum(data: bytes) -> bytes:
-    """RFC 1071. The one's complement sum of 16-bit words equals the whole number modulo 65,535."""
+    """Computes the checksum of RFC 1071.
+
+    The ones' complement sum of 16-bit words is the number modulo 65,535.
+    """
     return (0xFFFF - int.from_bytes(data + bytes(len(data) % 2)) % 0xFFFF).to_bytes(2)

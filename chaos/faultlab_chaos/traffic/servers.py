@@ -15,15 +15,21 @@ from faultlab_chaos.tracing.processes import tree_of
 SILENCE_S: Final = 0.2
 """A TCP proxy whose backend is gone hangs up within this time, without waiting for a request."""
 _REQUEST: Final = b"HEAD / HTTP/1.0\r\n\r\n"
-"""Changes nothing over HTTP, and other servers reject it. A Host line would raise an alarm in Redis."""
+"""The request that provokes a reply.
+
+It changes nothing over HTTP, and other servers reject it. A Host line would raise an alarm in Redis.
+"""
 _FROM_A_PROXY: Final = re.compile(rb"HTTP/\S+ (426|502|503|504)")
-"""What a proxy answers in place of its backend; 426 is Envoy's refusal of HTTP/1.0."""
+"""The responses that a proxy gives when its backend is gone; 426 is Envoy's refusal of HTTP/1.0."""
 _TCP_LISTEN: Final = "0A"
 _UNIX_LISTEN: Final = "00010000"
 
 
 def listeners(process: int) -> dict[int, int | None]:
-    """The listening sockets in a process's network: the TCP port by inode, and None for a Unix socket."""
+    """Returns the TCP port of each listening socket in a process's network, by inode.
+
+    None for Unix sockets.
+    """
     found: dict[int, int | None] = {}
     for row in (*_rows(process, "tcp"), *_rows(process, "tcp6")):
         if row[3] == _TCP_LISTEN:
@@ -32,7 +38,7 @@ def listeners(process: int) -> dict[int, int | None]:
 
 
 def has_local_peer(client: socket.socket) -> bool:
-    """Whether the other end of a TCP connection is in the calling thread's network namespace.
+    """Returns whether the other end of a TCP connection is in the calling thread's network namespace.
 
     After a redirect, the client still sees the dialled address, so this looks for the server's socket.
     """
@@ -45,7 +51,7 @@ def has_local_peer(client: socket.socket) -> bool:
 
 
 def _parse_address(text: str) -> IPv4Address | IPv6Address:
-    """/proc prints an address as 32-bit words in the machine's byte order."""
+    """Parses an address from /proc/net, which prints it as 32-bit words in the machine's byte order."""
     words = (struct.pack("=I", int(text[start : start + 8], 16)) for start in range(0, len(text), 8))
     address = ip_address(b"".join(words))
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
@@ -54,8 +60,8 @@ def _parse_address(text: str) -> IPv4Address | IPv6Address:
 
 
 def sockets_of(process: int) -> set[int]:
-    """The inodes of the sockets that a process and its descendants have open."""
-    found = set()
+    """Returns the inodes of the sockets that a process and its descendants have open."""
+    found: set[int] = set()
     for member in tree_of(process):
         with suppress(OSError), os.scandir(f"/proc/{member}/fd") as descriptors:
             for descriptor in descriptors:
@@ -66,8 +72,10 @@ def sockets_of(process: int) -> set[int]:
 
 
 async def answers(client: socket.socket, address: str, port: int, wait_s: float) -> bool:
-    """Whether a server greets, or reacts to a request, in whatever protocol. The connection alone shows
-    nothing: the kernel accepts it for a paused process too."""
+    """Returns whether a server sends a greeting or reacts to a request, in whatever protocol.
+
+    A successful connection alone shows nothing, because the kernel accepts it for a paused process too.
+    """
     loop = asyncio.get_running_loop()
     client.setblocking(False)
     try:
@@ -85,8 +93,9 @@ async def answers(client: socket.socket, address: str, port: int, wait_s: float)
 
 
 async def _received(client: socket.socket, wait_s: float) -> bytes | None:
-    """What the server sends first: empty if it hangs up, None if it stays silent."""
-    # Waits without reading: what a read takes in the turn in which its timeout expires would be lost.
+    """Returns the first bytes that the server sends: empty if it hangs up, and None if it stays silent."""
+    # Wait without reading: the data of a read would be lost if its timeout expired in the same loop
+    # iteration.
     loop, readable = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(client.fileno(), readable.set)
     try:

@@ -37,7 +37,10 @@ _THREADS: Final = 4
 
 
 def _bind_as_probe(client: socket.socket) -> None:
-    """If all these ports are taken, the kernel chooses another, and the connection counts as traffic."""
+    """Binds the socket to a probe port, so that faults do not count its packets.
+
+    If all probe ports are taken, the kernel chooses another, and the connection counts as traffic.
+    """
     for port in random.sample(traffic.PROBE_PORTS, len(traffic.PROBE_PORTS)):
         with suppress(OSError):
             client.bind(("", port))
@@ -60,8 +63,8 @@ class _Receiver:
         loop.add_reader(self.listener, self._accept)
 
     def close(self) -> None:
-        for each in list(self._open):
-            self._close(each)
+        for open_socket in list(self._open):
+            self._close(open_socket)
 
     def _read(self) -> None:
         self.inbox.read()
@@ -85,7 +88,10 @@ class _Receiver:
 
 
 class Traffic:
-    """The measuring traffic of one node. Its methods belong to one event loop and raise RequestRefused."""
+    """Sends and receives the measurement traffic of one node.
+
+    Its methods belong to one event loop, and raise RequestRefused.
+    """
 
     def __init__(self, finder: ContainerFinder) -> None:
         self._finder = finder
@@ -94,8 +100,9 @@ class Traffic:
         self._receivers: dict[str, _Receiver] = {}
 
     async def open(self, request: traffic.OpenReceivers) -> traffic.Receivers:
+        """Opens a UDP and a TCP receiver in each pod. They close when collected, or after their lifetime."""
         check_count("open receivers", len(self._receivers) + len(request.pods), MAX_RECEIVERS)
-        opened = []
+        opened: list[traffic.Receiver] = []
         with ExitStack() as on_failure:
             for pod in request.pods:
                 name = secrets.token_hex(8)
@@ -103,7 +110,10 @@ class Traffic:
                 on_failure.callback(self._discard, name)
                 asyncio.get_running_loop().call_later(RECEIVER_LIFETIME_S, self._discard, name)
                 receiver.start()
-                ports = (each.getsockname()[1] for each in (receiver.inbox.socket, receiver.listener))
+                ports = (
+                    bound_socket.getsockname()[1]
+                    for bound_socket in (receiver.inbox.socket, receiver.listener)
+                )
                 opened.append(traffic.Receiver(name, *ports))
             on_failure.pop_all()
         return traffic.Receivers(tuple(opened))
@@ -111,12 +121,13 @@ class Traffic:
     async def send(self, request: traffic.SendTrains) -> traffic.Done:
         trains = request.trains
         check_count("datagrams", sum(train.count for train in trains), MAX_DATAGRAMS)
-        check_count("ms of gaps", sum(each.count * each.gap_us for each in trains) // 1000, MAX_SENDING_MS)
-        for source, some in itertools.groupby(trains, lambda train: train.source):
-            await self._inside(source, partial(datagrams.send, list(some)))
+        check_count("ms of gaps", sum(train.count * train.gap_us for train in trains) // 1000, MAX_SENDING_MS)
+        for source, source_trains in itertools.groupby(trains, lambda train: train.source):
+            await self._inside(source, partial(datagrams.send, list(source_trains)))
         return traffic.Done()
 
     async def collect(self, request: traffic.CollectTrains) -> traffic.Arrivals:
+        """Waits for the expected datagrams or the timeout, closes the receivers, and returns what arrived."""
         if not self._receivers.keys() >= set(request.receivers):
             raise RequestRefused("a receiver has expired or was opened by an earlier agent: measure again")
         receivers = [self._receivers[name] for name in request.receivers]
@@ -124,28 +135,32 @@ class Traffic:
         for receiver in receivers:
             receiver.arrived = arrived
 
-        def received() -> dict[int, list[traffic.Arrival]]:
-            return {number: got for each in receivers for number, got in each.inbox.trains.items()}
+        def merge_arrivals() -> dict[int, list[traffic.Arrival]]:
+            arrivals: dict[int, list[traffic.Arrival]] = {}
+            for receiver in receivers:
+                arrivals.update(receiver.inbox.trains)
+            return arrivals
 
-        def complete() -> bool:
-            trains = received()
+        def is_complete() -> bool:
+            trains = merge_arrivals()
             return all(len(trains.get(number, ())) >= count for number, count in request.expected.items())
 
         with suppress(TimeoutError):
             async with asyncio.timeout(request.wait_ms / 1000):
-                while not complete():
+                while not is_complete():
                     arrived.clear()
                     await arrived.wait()
         for name, receiver in zip(request.receivers, receivers, strict=True):
             receiver.inbox.read()
             self._discard(name)
-        return traffic.Arrivals(received())
+        return traffic.Arrivals(merge_arrivals())
 
     async def connect(self, request: traffic.Connect) -> traffic.Outcomes:
-        attempts = (self._connect(each, request.wait_ms) for each in request.connections)
+        attempts = (self._connect(connection, request.wait_ms) for connection in request.connections)
         return traffic.Outcomes(tuple(await asyncio.gather(*attempts)))
 
     async def handshake(self, request: traffic.Handshake) -> traffic.Opened:
+        """Opens one TCP connection from a pod, and returns the outcome and how long the handshake took."""
         loop = asyncio.get_running_loop()
         outcome: ProbeOutcome = "ok"
         with await self._inside(
@@ -168,16 +183,17 @@ class Traffic:
             return traffic.Opened(outcome, took_ms, is_local)
 
     async def ask(self, request: traffic.Ask) -> traffic.Answered:
+        """Returns the requested ports on which one of the pod's containers listens and responds."""
         loop = asyncio.get_running_loop()
         owners, _ = await loop.run_in_executor(self._threads, self._listening, request.containers)
         ports = [port for port in request.ports if port in owners]
 
-        async def answers(port: int) -> bool:
+        async def responds(port: int) -> bool:
             family = datagrams.family_of(request.address)
             with await self._inside(owners[port], lambda: socket.socket(family)) as client:
                 return await servers.answers(client, request.address, port, request.wait_ms / 1000)
 
-        answered = list(itertools.compress(ports, await asyncio.gather(*map(answers, ports))))
+        answered = list(itertools.compress(ports, await asyncio.gather(*map(responds, ports))))
         if answered and request.successor_may_run:
             _, others_listen = await loop.run_in_executor(self._threads, self._listening, request.containers)
             if others_listen:
@@ -185,27 +201,31 @@ class Traffic:
         return traffic.Answered({port: owners[port] for port in answered})
 
     async def resolve(self, request: traffic.Resolve) -> traffic.Outcomes:
-        results = await asyncio.gather(*(self._resolve(each, request.wait_ms) for each in request.queries))
-        return traffic.Outcomes(tuple(each[0] for each in results), tuple(each[1] for each in results))
+        results = await asyncio.gather(*(self._resolve(query, request.wait_ms) for query in request.queries))
+        outcomes = tuple(outcome for outcome, _ in results)
+        return traffic.Outcomes(outcomes, tuple(address for _, address in results))
 
     async def look_up(self, request: traffic.LookUp) -> traffic.LookedUp:
         pid = (await asyncio.to_thread(self._container, request.pod)).pid
         hosts, resolver = await asyncio.to_thread(lambda: (lookups.hosts_of(pid), dns.resolver_of(pid)))
 
-        async def ask(server: str, query: bytes) -> tuple[ProbeOutcome, bytes]:
-            to, wait_ms = (server, dns.PORT), request.wait_ms // 2
-            return await self._exchange(request.pod, socket.SOCK_DGRAM, to, query, wait_ms, as_probe=True)
+        async def send_query(server: str, query: bytes) -> tuple[ProbeOutcome, bytes]:
+            destination, wait_ms = (server, dns.PORT), request.wait_ms // 2
+            return await self._exchange(
+                request.pod, socket.SOCK_DGRAM, destination, query, wait_ms, as_probe=True
+            )
 
         async def find(name: str) -> traffic.Found:
             with suppress(TimeoutError):
                 async with asyncio.timeout(request.wait_ms / 1000):
-                    return await lookups.look_up(name, hosts, resolver, ask)
+                    return await lookups.look_up(name, hosts, resolver, send_query)
             return traffic.Found("timeout")
 
         return traffic.LookedUp(tuple(await asyncio.gather(*map(find, request.names))))
 
     async def detours(self, request: traffic.FindDetours) -> traffic.Detours:
-        found = []
+        """Returns the pods that have a shaper's interface."""
+        found: list[str] = []
         for pod in request.pods:
             interfaces = await self._inside(pod, socket.if_nameindex)
             if any(name.startswith(NAME_PREFIX) for _, name in interfaces):
@@ -224,10 +244,10 @@ class Traffic:
     async def watch(self, request: traffic.WatchConnections) -> traffic.SeenConnections:
         with closing(await self._inside(request.pod, lambda: Netlink(SOCK_DIAG))) as diagnostics:
             try:
-                seen = await connections.watch(diagnostics, request.window_ms / 1000)
+                observed = await connections.watch(diagnostics, request.window_ms / 1000)
             except OSError as error:
                 raise RequestRefused(f"the kernel does not list connections: {error.strerror}") from error
-        return traffic.SeenConnections(tuple(seen))
+        return traffic.SeenConnections(tuple(observed))
 
     def close(self) -> None:
         for name in list(self._receivers):
@@ -239,27 +259,31 @@ class Traffic:
             receiver.close()
 
     async def _connect(self, connection: traffic.Connection, wait_ms: int) -> ProbeOutcome:
-        to = (connection.address, connection.port)
+        destination = (connection.address, connection.port)
         message = connection.marking.ljust(traffic.MARKING_BYTES)
-        sent = self._exchange(connection.source, socket.SOCK_STREAM, to, message, wait_ms, as_probe=True)
+        sent = self._exchange(
+            connection.source, socket.SOCK_STREAM, destination, message, wait_ms, as_probe=True
+        )
         return (await sent)[0]
 
     async def _resolve(self, query: traffic.Query, wait_ms: int) -> tuple[ProbeOutcome, str]:
         resolver = await asyncio.to_thread(lambda: dns.resolver_of(self._container(query.pod).pid))
         if not resolver.servers:
             raise RequestRefused(f"pod {query.pod.name} has no name server in its /etc/resolv.conf")
-        services = next((each for each in resolver.search if each.startswith("svc.")), "svc.cluster.local")
+        services = next(
+            (domain for domain in resolver.search if domain.startswith("svc.")), "svc.cluster.local"
+        )
         name = query.name or f"kubernetes.default.{services}"
         if query.tests:
             message = dns.query(traffic.tag_of(query.tests)[:2], name, traffic.TEST_QUERY_TYPE)
         else:
             message = dns.query(secrets.token_bytes(2), name, dns.TYPE_A)
         server = (resolver.servers[0], dns.PORT)
-        outcome, answer = await self._exchange(query.pod, socket.SOCK_DGRAM, server, message, wait_ms)
+        outcome, reply = await self._exchange(query.pod, socket.SOCK_DGRAM, server, message, wait_ms)
         if outcome != "ok":
             return outcome, ""
-        response = dns.parse_response(answer)
-        return (response.outcome, dns.first_address(answer, response)) if response else ("refused", "")
+        response = dns.parse_response(reply)
+        return (response.outcome, dns.first_address(reply, response)) if response else ("refused", "")
 
     async def _exchange(
         self,
@@ -271,7 +295,10 @@ class Traffic:
         *,
         as_probe: bool = False,
     ) -> tuple[ProbeOutcome, bytes]:
-        """Sends a message from inside the pod, and waits for an answer or the end of the stream."""
+        """Sends a message from inside the pod.
+
+        Returns the outcome and the reply, which is empty at end of stream.
+        """
         loop = asyncio.get_running_loop()
         with await self._inside(pod, lambda: socket.socket(datagrams.family_of(to[0]), kind)) as client:
             client.setblocking(False)
@@ -290,17 +317,23 @@ class Traffic:
                 return "unreachable", b""
 
     def _listening(self, containers: tuple[PodRef, ...]) -> tuple[dict[int, PodRef], bool]:
-        """Which of a pod's containers listens on each TCP port, and whether any other process listens."""
+        """Returns which of a pod's containers listens on each TCP port, and whether any other process
+        listens.
+        """
         listeners: dict[int, int | None] = {}
-        holders: dict[int, PodRef] = {}
+        container_by_socket: dict[int, PodRef] = {}
         for ref in containers:
             # Without the pod's uid, a container that has ended does not lead to the pod's sandbox.
             (container,) = self._finder.find([replace(ref, uid="")]).values()
             if isinstance(container, Container):
                 listeners = listeners or servers.listeners(container.pid)
-                holders |= dict.fromkeys(servers.sockets_of(container.pid), ref)
-        owners = {port: holders[inode] for inode, port in listeners.items() if port and inode in holders}
-        return owners, bool(listeners.keys() - holders.keys())
+                container_by_socket |= dict.fromkeys(servers.sockets_of(container.pid), ref)
+        owners = {
+            port: container_by_socket[inode]
+            for inode, port in listeners.items()
+            if port and inode in container_by_socket
+        }
+        return owners, bool(listeners.keys() - container_by_socket.keys())
 
     def _container(self, pod: PodRef) -> Container:
         container = self._finder.find([pod])[pod]
@@ -309,6 +342,8 @@ class Traffic:
         return container
 
     async def _inside(self, pod: PodRef, work: Callable[[], T]) -> T:
+        """Runs `work` in the pod's network namespace, on a worker thread. Raises RequestRefused."""
+
         def enter() -> T:
             with self._finder.open(self._container(pod)) as namespace:
                 if namespace.inode in self._host:

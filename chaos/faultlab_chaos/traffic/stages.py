@@ -1,4 +1,7 @@
-"""One class for each effect on one edge. Pure: times (in seconds) and randomness are given."""
+"""One stage class for each packet effect.
+
+Stages do no I/O: times (in seconds) and randomness are passed in.
+"""
 
 import random
 from collections.abc import Sequence
@@ -20,6 +23,8 @@ _MIN_QUEUE_BYTES: Final = 16 * 1500
 
 
 class Stage(Generic[EffectT]):
+    """Applies one effect to the packets of one edge, and counts them."""
+
     def __init__(self, effect: EffectT, counter: Counter, chance: random.Random) -> None:
         self.effect = effect
         self.counter = counter
@@ -27,12 +32,14 @@ class Stage(Generic[EffectT]):
         self._chance = chance
 
     def admit(self, packet: bytes, at: float) -> Output:
+        """Takes a packet that arrives at time `at`, and returns the packets that leave, with their times."""
         raise NotImplementedError
 
     def released(self, packet: bytes, entered: float, due: float, now: float) -> None:
         """Records the time that a held packet really spent here, including any lateness of this process."""
 
     def _hits(self, chance: float) -> bool:
+        """Returns True with probability `chance`, and counts the packet."""
         hit = self._chance.random() < chance
         self.counter.seen += 1
         self.counter.hit += hit
@@ -74,7 +81,7 @@ class ResetStage(Stage[effects.Reset]):
 
 
 def _reset(segment: bytes, layout: packets.Layout, at: float) -> Output:
-    """The segment follows the reset. It finds no socket, so the receiver's kernel resets the sender too."""
+    """Returns a reset and then the segment, which finds no socket, so the receiver resets the sender too."""
     return (at, packets.reset_for(segment, layout)), (at, segment)
 
 
@@ -152,7 +159,7 @@ STAGES: Final[dict[type[effects.Effect], type[Stage[Any]]]] = {
 
 
 def certain(effect: effects.Effect) -> effects.Effect:
-    """Returns the effect as it applies to the probes that test it: to every one of them."""
+    """Returns the effect with a chance of 1, as it is applied to the probes that test it."""
     match effect:
         case effects.Rate():
             return effect

@@ -28,7 +28,7 @@ def _expect(offset_s: float, expected_s: int) -> None:
 
 
 def checks(create: _Factory) -> dict[str, CapabilityCheck]:
-    """Returns the checks by capability. Each one that needs an injector gets its own from `create`."""
+    """Returns the checks by capability. Each check gets a new injector from `create`."""
     return {
         "clock": CapabilityCheck(
             "ClockFault: shift the clocks of running processes",

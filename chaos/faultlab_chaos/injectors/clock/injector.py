@@ -26,7 +26,7 @@ from faultlab_chaos.tracing.holds import Hold, Holder
 from faultlab_chaos.tracing.processes import started_ticks
 
 MAX_PODS: Final = 16
-"""Each is paused for a few ms, one after the other."""
+"""The limit is low because each pod is paused for a few ms, one after the other."""
 MAX_JUMP_MS: Final = 366 * 24 * 3_600_000
 MAX_PPM: Final = 1_000_000
 REMEMBERED_S: Final = 30.0
@@ -36,10 +36,11 @@ TRUE_NS: Final = 5_000_000
 NEAR_PPM: Final = 400
 """Tolerance of a 20 ms drift measurement on a busy machine."""
 SAME_NS: Final = 10_000
-"""A clock that is no further from the true one is the true one, also while that one is being corrected."""
+"""A clock this close to the true clock counts as unshifted, even while the true clock is being corrected."""
 
 _log = logging.getLogger(__name__)
 _Key = tuple[bytes, bytes]
+"""The digests of a shift's owner and target; see `Note.key`."""
 
 
 class _Names(NamedTuple):
@@ -52,7 +53,7 @@ class _Names(NamedTuple):
 
 @dataclass
 class _Shift:
-    """One pod's clocks."""
+    """The shift of one pod's clocks."""
 
     names: _Names
     note: Note
@@ -62,7 +63,7 @@ class _Shift:
 
 
 class ClockInjector:
-    """See `Injector`."""
+    """Shifts the wall and monotonic clocks of containers by patching their vDSO. Implements `Injector`."""
 
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = checks(
         lambda finder, timeout_s: ClockInjector(finder, timeout_s)
@@ -78,7 +79,7 @@ class ClockInjector:
         self._adopted = False
         self._armed: dict[_Key, tuple[_Names, Hold]] = {}
         self._lock = threading.RLock()
-        """Excludes the threads that wait for moments."""
+        """Guards this object against the threads that wait for failpoints."""
 
     def check(self, injection: ClockInjection) -> None:
         check_count(f"pods of {injection.id}", len(injection.pods), MAX_PODS)
@@ -97,22 +98,20 @@ class ClockInjector:
 
     def apply(self, owner: str, injections: Sequence[ClockInjection]) -> list[InjectionState]:
         with self._lock:
-            wanted = {
-                Note.of(owner, injection, pod).key for injection in injections for pod in injection.pods
-            }
+            targets: list[tuple[ClockInjection, PodRef]] = []
+            for injection in injections:
+                targets += [(injection, pod) for pod in injection.pods]
+            wanted = {Note.of(owner, injection, pod).key for injection, pod in targets}
             for key in [key for key in self._shifts if key[0] == digest(owner) and key not in wanted]:
                 self._end(key)
             for key in [key for key in self._armed if key[0] == digest(owner) and key not in wanted]:
                 self._armed.pop(key)[1].end()
             if injections:
                 self._probe.warm()
-            found = self._finder.find(
-                {container_only(pod) for injection in injections for pod in injection.pods}
-            )
+            found = self._finder.find({container_only(pod) for _, pod in targets})
             return [
                 self._arm_or_shift(owner, injection, pod, found[container_only(pod)])
-                for injection in injections
-                for pod in injection.pods
+                for injection, pod in targets
             ]
 
     def active(self) -> list[InjectionState]:
@@ -121,22 +120,26 @@ class ClockInjector:
             now = time.monotonic_ns()
             shifts = [shift for shift in self._shifts.values() if shift.until - now >= 1_000_000]
             ended = list(self._ended.values())
-            seen = self._read_clocks({shift.container for shift in (*shifts, *ended)})
+            readings = self._read_clocks({shift.container for shift in (*shifts, *ended)})
             states = [
                 _state(
                     shift.names,
-                    _differs(shift, seen, _as_requested),
+                    _differs(shift, readings, _as_requested),
                     (shift.until - now) // 1_000_000,
                     self._reached_unix_ns(shift.note.key),
                 )
                 for shift in shifts
             ]
-            waiting = [(names, hold.report.problem) for names, hold in self._armed.values() if not hold.ended]
+            waiting = [
+                (names, attachment.report.problem)
+                for names, attachment in self._armed.values()
+                if not attachment.ended
+            ]
             states += [
                 _state(names, problem or "its clocks are being shifted", 0) for names, problem in waiting
             ]
-            left = [(shift.names, _differs(shift, seen, _as_true)) for shift in ended]
-            return states + [_state(names, message, 0) for names, message in left if message]
+            ended_problems = [(shift.names, _differs(shift, readings, _as_true)) for shift in ended]
+            return states + [_state(names, message, 0) for names, message in ended_problems if message]
 
     def tidy(self) -> None:
         """Adopts the shifts found in processes' memory, and removes expired ones."""
@@ -150,8 +153,8 @@ class ClockInjector:
             self._armed = {
                 key: armed for key, armed in self._armed.items() if key in self._shifts or not armed[1].ended
             }
-            old = now - int(REMEMBERED_S * 1e9)
-            self._ended = {key: shift for key, shift in self._ended.items() if shift.until > old}
+            cutoff_ns = now - int(REMEMBERED_S * 1e9)
+            self._ended = {key: shift for key, shift in self._ended.items() if shift.until > cutoff_ns}
             self._holder.warm()
             if self._shifts:
                 self._probe.warm()
@@ -169,8 +172,11 @@ class ClockInjector:
             self._probe.close()
 
     def leftovers(self) -> list[Leftover]:
-        """Finds shifts that still act and that this agent does not keep. Expired code does nothing."""
-        found = []
+        """Finds shifts that are still in effect but that this agent does not track.
+
+        An expired patch is harmless.
+        """
+        found: list[Leftover] = []
         for container in self._finder.running():
             with suppress(ChaosError):
                 if (shift := shifting.note_of(container.pid)) and shift[0].key not in self._shifts:
@@ -178,30 +184,34 @@ class ClockInjector:
         return found
 
     def _disarm(self) -> None:
-        for _, hold in self._armed.values():
-            hold.end()
+        """Stops waiting for all failpoints."""
+        for _, attachment in self._armed.values():
+            attachment.end()
 
     def _reached_unix_ns(self, key: _Key) -> int:
+        """Returns the wall time at which the shift's target reached its failpoint, or 0 if it has not."""
         return self._armed[key][1].report.reached_unix_ns if key in self._armed else 0
 
     def _arm_or_shift(
         self, owner: str, injection: ClockInjection, pod: PodRef, container: Container | ContainerNotFound
     ) -> InjectionState:
+        """Shifts the pod's clocks now or, if its failpoint is still to come, arms a tracer to wait for it."""
         names, key = _Names(injection.id, owner, pod), Note.of(owner, injection, pod).key
         trigger = pending(injection.trigger, pod)
         if trigger is None or self._reached_unix_ns(key) or isinstance(container, ContainerNotFound):
             return self._shift(owner, injection, pod, container)
         if key not in self._armed or self._armed[key][1].ended:
             try:
-                hold = self._holder.hold(container, injection.lease_ms, trigger=trigger)
+                attachment = self._holder.hold(container, injection.lease_ms, trigger=trigger)
             except ChaosError as error:
                 return _state(names, str(error), 0)
-            self._armed[key] = names, hold
-            shift_at_moment(hold, self._lock, lambda: self._shift(owner, injection, pod, container))
+            self._armed[key] = names, attachment
+            shift_at_moment(attachment, self._lock, lambda: self._shift(owner, injection, pod, container))
         self._armed[key][1].renew(injection.lease_ms)
         return _state(names, "", injection.lease_ms)
 
     def _adopt(self) -> None:
+        """Starts tracking the shifts that an earlier agent left in running containers."""
         for container in self._finder.running():
             try:
                 found = shifting.note_of(container.pid)
@@ -216,7 +226,7 @@ class ClockInjector:
     def _shift(
         self, owner: str, injection: ClockInjection, pod: PodRef, container: Container | ContainerNotFound
     ) -> InjectionState:
-        """Starts or renews the shift."""
+        """Starts or renews the shift of one pod's clocks, and returns its state."""
         names, note = _Names(injection.id, owner, pod), Note.of(owner, injection, pod, time.monotonic_ns())
         key = note.key
         shift = self._shifts.get(key)
@@ -237,13 +247,19 @@ class ClockInjector:
             return _state(shift.names, str(error), 0)
         shift.until = until
         self._shifts[key] = shift
-        # From now on its clocks say nothing about faults that have ended.
-        self._ended = {k: old for k, old in self._ended.items() if k != key and old.container != container}
+        # From now on the container's clocks say nothing about faults that have ended.
+        self._ended = {
+            ended_key: old
+            for ended_key, old in self._ended.items()
+            if ended_key != key and old.container != container
+        }
         return _state(shift.names, "", injection.lease_ms)
 
     def _end(self, key: _Key) -> None:
-        """Ends shifting immediately; a process that cannot be stopped keeps code that does nothing any
-        more."""
+        """Ends a shift at once.
+
+        A process that cannot be stopped keeps its patch, which has no effect any more.
+        """
         shift = self._shifts.pop(key)
         if not _runs(shift.container):
             return
@@ -255,48 +271,53 @@ class ClockInjector:
         self._ended[key] = shift
 
     def _read_clocks(self, containers: set[Container]) -> dict[Container, Clocks | str]:
-        """Returns each container's clocks or the reason why they are unreadable; without those that have
-        ended."""
+        """Returns the clocks of each running container, or the reason why they cannot be read."""
         running = {container.pid: container for container in containers if _runs(container)}
         try:
             clocks = self._probe.read_clocks(list(running))
         except KernelRefused as error:
             return dict.fromkeys(running.values(), str(error))
-        return {each: clocks.get(pid, "its clocks cannot be read") for pid, each in running.items()}
+        return {container: clocks.get(pid, "its clocks cannot be read") for pid, container in running.items()}
 
 
 class Difference(Protocol):
-    """Describes a deviation from the requested state; empty if all is."""
+    """Describes how the clocks deviate from an expectation. Returns an empty string if they do not."""
 
     def __call__(self, note: Note, clocks: Clocks, /) -> str: ...
 
 
 def _differs(shift: _Shift, seen: dict[Container, Clocks | str], difference: Difference) -> str:
-    """Nothing differs where nothing runs any more."""
+    """Returns what is wrong with a shift's clocks, or an empty string if nothing is or the container has
+    ended.
+    """
     clocks = seen.get(shift.container, "")
     return clocks if isinstance(clocks, str) else difference(shift.note, clocks)
 
 
 def _as_requested(note: Note, clocks: Clocks) -> str:
+    """Describes how the clocks differ from the shift in `note`. Returns an empty string if they match."""
     jump_ns = note.jump_ms * 1_000_000
-    moved_ns = jump_ns + (time.monotonic_ns() - note.began) * note.drift_ppm // 1_000_000
-    near_ppm = max(NEAR_PPM, abs(note.drift_ppm) // 20)
-    if note.wall and abs(clocks.wall.shift_ns - moved_ns) > NEAR_NS:
-        return f"its wall clock is {_seconds(clocks.wall.shift_ns)} ahead, and not {_seconds(moved_ns)}"
+    expected_shift_ns = jump_ns + (time.monotonic_ns() - note.began) * note.drift_ppm // 1_000_000
+    tolerance_ppm = max(NEAR_PPM, abs(note.drift_ppm) // 20)
+    if note.wall and abs(clocks.wall.shift_ns - expected_shift_ns) > NEAR_NS:
+        return (
+            f"its wall clock is {_seconds(clocks.wall.shift_ns)} ahead, and not {_seconds(expected_shift_ns)}"
+        )
     if note.monotonic and jump_ns and clocks.monotonic.shift_ns < jump_ns - NEAR_NS:
         return f"its monotonic clock is {_seconds(clocks.monotonic.shift_ns)} ahead, not {_seconds(jump_ns)}"
-    for name, concerned, seen in (
+    for name, should_be_shifted, reading in (
         ("wall", note.wall, clocks.wall),
         ("monotonic", note.monotonic, clocks.monotonic),
     ):
-        if concerned and abs(seen.shift_ns) <= SAME_NS:
+        if should_be_shifted and abs(reading.shift_ns) <= SAME_NS:
             return f"its {name} clock is not shifted"
-        if concerned and abs(seen.ppm - note.drift_ppm) > near_ppm:
-            return f"its {name} clock runs {seen.ppm} ppm faster, and not {note.drift_ppm}"
+        if should_be_shifted and abs(reading.ppm - note.drift_ppm) > tolerance_ppm:
+            return f"its {name} clock runs {reading.ppm} ppm faster, and not {note.drift_ppm}"
     return ""
 
 
 def _as_true(_note: Note, clocks: Clocks) -> str:
+    """Describes the shift that remains after a fault has ended. Returns an empty string if none does."""
     if abs(clocks.wall.shift_ns) > TRUE_NS:
         return f"its wall clock is still {_seconds(clocks.wall.shift_ns)} ahead"
     if abs(clocks.monotonic.ppm) > NEAR_PPM:
@@ -316,4 +337,5 @@ def _runs(container: Container) -> bool:
 
 
 def _state(names: _Names, message: str, lease_ms: int, reached_unix_ns: int = 0) -> InjectionState:
+    """Builds a state, which counts as applied if `message` is empty."""
     return InjectionState(*names, not message, message, lease_ms, reached_unix_ns)

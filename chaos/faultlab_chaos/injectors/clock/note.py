@@ -1,4 +1,4 @@
-"""The note stored next to the trampoline, from which a later agent learns whose shift it is. Pure."""
+"""The note stored next to the trampoline, from which a later agent learns who owns a shift. Does no I/O."""
 
 import hashlib
 import struct
@@ -15,7 +15,7 @@ NOTE_BYTES: Final = _FORMAT.size
 
 
 class Note(NamedTuple):
-    """Names are stored as digests, so the size does not depend on them."""
+    """The owner, target and settings of a clock shift. Names are stored as digests, so the size is fixed."""
 
     owner: bytes
     target: bytes
@@ -42,7 +42,7 @@ class Note(NamedTuple):
 
     @classmethod
     def decode(cls, stored: bytes) -> "Note | None":
-        """None for a note in another version's format."""
+        """Parses a stored note. Returns None if it has another version's format."""
         magic, *fields = _FORMAT.unpack(stored)
         return cls(*fields) if magic == _MAGIC else None
 
@@ -55,4 +55,5 @@ class Note(NamedTuple):
 
 
 def digest(*names: str) -> bytes:
+    """Returns an 8-byte digest of the names."""
     return hashlib.sha256(msgspec.json.encode(names)).digest()[:8]

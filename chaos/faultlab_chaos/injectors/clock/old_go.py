@@ -12,15 +12,19 @@ from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.tracing import memory
 
 WRONG_KEY: Final = struct.pack("<QII", len("__kernel_clock_gettime"), 0xD35EC75, 0x6E43A318)
-"""The middle of such a `runtime.vdsoSymbolKey`. A pointer to the result of the lookup follows."""
+"""The middle of a `runtime.vdsoSymbolKey` with the wrong hashes. A pointer to the lookup's result follows."""
 MAX_DATA_BYTES: Final = 32 * 2**20
 
 
 def misses_vdso(process: int) -> bool:
-    """False also for a process that has ended."""
+    """Returns whether the process is a Go program that failed to find the vDSO. False if it has ended."""
     with suppress(KernelRefused):
         data = next(
-            (each for each in memory.regions(process) if each.permissions == "rw-p" and each.name[:1] == "/"),
+            (
+                region
+                for region in memory.regions(process)
+                if region.permissions == "rw-p" and region.name[:1] == "/"
+            ),
             None,
         )
         if data is not None:  # The program lies below its libraries.

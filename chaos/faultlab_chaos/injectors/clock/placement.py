@@ -33,7 +33,7 @@ _USER_SPACE_END: Final = 2**NATIVE.address_bits - PAGESIZE
 
 
 class Patch(NamedTuple):
-    """The trampoline as it is in one process."""
+    """The trampoline as installed in one process."""
 
     address: int
     content: bytes
@@ -61,7 +61,10 @@ def installed(vdso: Vdso) -> Patch | None:
 
 
 def allocate(hold: Hold, vdso: Vdso) -> int:
-    """An address for the trampoline in a stopped process. Raises KernelRefused."""
+    """Returns an address for the trampoline in a stopped process, mapping pages if needed.
+
+    Raises KernelRefused.
+    """
     tail = trampoline().tail
     if tail is not None and is_writable():
         return vdso.address + tail
@@ -78,7 +81,7 @@ def allocate(hold: Hold, vdso: Vdso) -> int:
 
 
 def free_address(regions: Sequence[Region], near: int) -> int:
-    """Two unmapped pages within a jump of `near`, out of the way of a growing heap or stack.
+    """Returns the address of two unmapped pages within a jump of `near`, away from a growing heap or stack.
 
     Raises KernelRefused if there are none.
     """
@@ -94,6 +97,7 @@ def free_address(regions: Sequence[Region], near: int) -> int:
 
 
 def _read(vdso: Vdso, address: int) -> Patch | None:
+    """Returns the patch at this address, or None if the code there is not the trampoline."""
     content = memory.read(vdso.process, address, PATCH_BYTES)
     if not content.startswith(trampoline().code(address - vdso.address), SETTINGS_BYTES):
         return None

@@ -1,4 +1,4 @@
-"""The agent's end of the process that reads clocks with other processes' code (`vdso_reader.py`)."""
+"""The agent's client of `vdso_reader.py`, the process that reads clocks with other processes' code."""
 
 import json
 import select
@@ -18,7 +18,7 @@ from faultlab_chaos.tracing.vdso import vdso_of
 
 READER: Final = Path(__file__).with_name("vdso_reader.py")
 TIMEOUT_S: Final = 0.6
-"""It takes 20 ms and one more for each process, and 50 to start."""
+"""The timeout of a reading, which takes 20 ms plus 1 ms for each process. Starting the reader takes 50 ms."""
 
 
 class Seen(NamedTuple):
@@ -31,14 +31,14 @@ class Seen(NamedTuple):
 
 
 class Clocks(NamedTuple):
-    """Those of one process."""
+    """The wall and monotonic clocks of one process."""
 
     wall: Seen
     monotonic: Seen
 
 
 class ClockProbe:
-    """Reads the clocks of many processes at once. Not for two threads at once."""
+    """Reads the clocks of many processes at once. Not thread-safe."""
 
     def __init__(self, timeout_s: float | None = None) -> None:
         self._timeout_s = timeout_s or TIMEOUT_S
@@ -46,7 +46,7 @@ class ClockProbe:
         self._ready = False
 
     def warm(self) -> None:
-        """Has it started, and does not wait until it is ready."""
+        """Starts the reader process if it is not running, without waiting until it is ready."""
         if self._process is None or self._process.poll() is not None:
             self.close()
             command = [sys.executable, "-IS", str(READER), str(ORIGINAL), str(CLOCK_GETTIME)]
@@ -54,17 +54,17 @@ class ClockProbe:
             self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
     def read_clocks(self, processes: Collection[int]) -> dict[int, Clocks]:
-        """Reads the clocks of these processes; skips those that cannot be inspected.
+        """Returns the clocks of these processes by pid, without those that cannot be inspected.
 
-        Raises KernelRefused when nothing can be seen now.
+        Raises KernelRefused if the reader is still starting or does not reply in time.
         """
         if not processes:
             return {}
         self.warm()
-        until = time.monotonic() + self._timeout_s
+        deadline = time.monotonic() + self._timeout_s
         if not self._ready:
-            # One that is slow to start is not ended for it: the next would be as slow.
-            self._ready = bool(self._read_line(until))
+            # A reader that is slow to start is not killed for it, because the next would be just as slow.
+            self._ready = bool(self._read_line(deadline))
             if not self._ready:
                 raise KernelRefused(
                     "clocks cannot be read yet: the process that reads them is still starting"
@@ -74,14 +74,17 @@ class ClockProbe:
         try:
             self._process.stdin.write(json.dumps(_patches(processes)).encode() + b"\n")
             self._process.stdin.flush()
-            line = self._read_line(until)
+            line = self._read_line(deadline)
         except BrokenPipeError:
             line = b""
         if not line:
             self.close()
             raise KernelRefused(f"clocks could not be read within {self._timeout_s:g} s")
         readings = json.loads(line).items()
-        return {int(process): Clocks(Seen(*seen["0"]), Seen(*seen["1"])) for process, seen in readings}
+        return {
+            int(pid): Clocks(Seen(*by_clock_id["0"]), Seen(*by_clock_id["1"]))
+            for pid, by_clock_id in readings
+        }
 
     def close(self) -> None:
         if self._process is not None:
@@ -90,20 +93,19 @@ class ClockProbe:
             self._process, self._ready = None, False
 
     def _read_line(self, until: float) -> bytes:
-        """The next line; empty if none comes in time, or the process has ended."""
+        """Returns the reader's next line, or empty bytes if none comes in time or the reader has ended."""
         assert self._process is not None
         assert self._process.stdout is not None
         left_s = max(0.0, until - time.monotonic())
-        came = select.select([self._process.stdout], [], [], left_s)[0]
-        return self._process.stdout.readline() if came else b""
+        readable = select.select([self._process.stdout], [], [], left_s)[0]
+        return self._process.stdout.readline() if readable else b""
 
 
 def _patches(processes: Collection[int]) -> dict[int, str]:
-    """Returns, in hex, the patch that each readable process's clock_gettime jumps to; empty if it is
-    unchanged."""
-    found = {}
-    for process in processes:
+    """Returns each readable process's patch in hex, by pid. An unpatched process has an empty string."""
+    found: dict[int, str] = {}
+    for pid in processes:
         with suppress(KernelRefused):
-            patch = installed(vdso_of(process))
-            found[process] = "" if patch is None else patch.content.hex()
+            patch = installed(vdso_of(pid))
+            found[pid] = "" if patch is None else patch.content.hex()
     return found

@@ -30,9 +30,9 @@ from faultlab_chaos.tracing.processes import tree_of
 from faultlab_chaos.tracing.vdso import Vdso, vdso_of
 
 TRIES: Final = 5
-"""A thread may just be reading a clock as all are stopped."""
+"""How often to try a shift. An attempt fails if a thread is reading a clock just as it is stopped."""
 SOON_NS: Final = 5_000_000
-"""The lead time given to a shift's end: what is written is there before, and no clock runs back."""
+"""How far in the future a shift's end is set, so that the write lands first and no clock runs backwards."""
 RATE_1: Final = 1 << 32
 FROZEN_PPM: Final = -1_000_000
 CORRECTED_NS: Final = 1_000_000
@@ -44,7 +44,7 @@ class _Reading(KernelRefused):
 
 
 def note_of(process: int) -> tuple[Note, int] | None:
-    """Returns the note and deadline of the process's current shift. Raises KernelRefused."""
+    """Returns the note and deadline of the process's shift, or None if it has none. Raises KernelRefused."""
     patch = installed(vdso_of(process))
     if patch is None or patch.note is None or patch.settings.until <= time.monotonic_ns():
         return None
@@ -52,11 +52,12 @@ def note_of(process: int) -> tuple[Note, int] | None:
 
 
 def shift(holder: Holder, container: Container, note: Note, until: int) -> None:
-    """Every process of the container has the shift until then, also those started since the last time.
+    """Shifts the clocks of all the container's processes until `until_ns` on the monotonic clock.
 
-    Raises KernelRefused.
+    Renews the shift where it exists, and installs it in processes that started since the last call. Raises
+    KernelRefused.
     """
-    for left in reversed(range(TRIES)):
+    for attempts_left in reversed(range(TRIES)):
         unshifted = _go_on(container, note, until)
         if not unshifted:
             return
@@ -66,34 +67,35 @@ def shift(holder: Holder, container: Container, note: Note, until: int) -> None:
                 "system call: use a build with a current Go"
             )
         try:
-            with holder.still(container) as hold:
+            with holder.still(container) as attachment:
                 for vdso in _go_on(container, note, until):
-                    _write(hold, vdso, note, until)
+                    _write(attachment, vdso, note, until)
             return
         except _Reading:
-            if not left:
+            if not attempts_left:
                 raise
         holder.warm()
         time.sleep(0.002)
 
 
 def end(holder: Holder, container: Container, note: Note) -> None:
-    """The true time again. A monotonic clock that has gained something keeps it.
+    """Restores the true time in the container. A monotonic clock keeps the time that it has gained.
 
-    Raises KernelRefused where the code could not be taken out; it does nothing any more.
+    Raises KernelRefused if the patch could not be removed. The shift has ended even then.
     """
     if _expire(container, note):
         # Only the jumps are removed: a thread may still return into the code from a signal handler.
-        with holder.still(container) as hold:
+        with holder.still(container) as attachment:
             for vdso in _expire(container, note):
-                hold.write(
-                    vdso.process, {vdso.address + at: code for at, code in trampoline().originals.items()}
+                attachment.write(
+                    vdso.process,
+                    {vdso.address + offset: code for offset, code in trampoline().originals.items()},
                 )
 
 
 def _expire(container: Container, note: Note) -> list[Vdso]:
     """Moves the deadline to now; returns the processes that no longer need the trampoline."""
-    done = []
+    done: list[Vdso] = []
     for vdso, patch in _patches(container):
         if patch is None or patch.note != note:
             continue
@@ -107,50 +109,54 @@ def _expire(container: Container, note: Note) -> list[Vdso]:
 
 
 def _patches(container: Container) -> Iterator[tuple[Vdso, Patch | None]]:
-    """Returns the patches of all processes that are still running."""
-    for process in tree_of(container.pid):
+    """Yields the vDSO of each running process of the container, with its patch or None."""
+    for pid in tree_of(container.pid):
         vdso = None
         try:
-            vdso = vdso_of(process)
+            vdso = vdso_of(pid)
             yield vdso, installed(vdso)
         except KernelRefused:
-            if process == container.pid or (vdso is not None and state_of(process) not in ("", "Z")):
+            if pid == container.pid or (vdso is not None and state_of(pid) not in ("", "Z")):
                 raise
 
 
 def _go_on(container: Container, note: Note, until: int) -> list[Vdso]:
-    """Renews the shift in the processes that have it, and returns the others."""
-    others = []
+    """Renews the shift in the processes that have it, and returns the vDSOs of the other processes."""
+    unshifted: list[Vdso] = []
     for vdso, patch in _patches(container):
         if patch is None or patch.settings.until <= time.monotonic_ns() + SOON_NS:
-            others.append(vdso)
+            unshifted.append(vdso)
         elif patch.note == note:
             memory.write(vdso.process, *deadline_update(patch.address, patch.settings.lasting(until)))
             _correct(vdso.process, note, patch)
         else:
             raise KernelRefused("another fault has shifted its clock, and a process can only have one")
-    return others
+    return unshifted
 
 
 def _correct(process: int, note: Note, patch: Patch) -> None:
     """Applies a time service's corrections to a shifted wall clock too, unless that is frozen."""
     if not note.wall or note.drift_ppm == FROZEN_PPM:
         return
-    shown = _settings(note, patch.settings.began, 0).shown
-    if abs(shown[time.CLOCK_REALTIME] - patch.settings.shown[time.CLOCK_REALTIME]) > CORRECTED_NS:
+    readings = _settings(note, patch.settings.began, 0).shown
+    if abs(readings[time.CLOCK_REALTIME] - patch.settings.shown[time.CLOCK_REALTIME]) > CORRECTED_NS:
         for clock in WALL:
-            memory.write(process, *clock_update(patch.address, clock, shown[clock]))
+            memory.write(process, *clock_update(patch.address, clock, readings[clock]))
 
 
 def _write(hold: Hold, vdso: Vdso, note: Note, until: int) -> None:
-    """Into a stopped process."""
+    """Writes the patch into a stopped process.
+
+    Raises `_ClockBusy` if a thread is in the code that would change.
+    """
     patch = installed(vdso)
     for thread in Path(f"/proc/{vdso.process}/task").iterdir():
-        at = _place_of(thread)
+        resume_address = _place_of(thread)
         in_trampoline = patch is not None and (
-            0 <= at - vdso.address < len(vdso.image) or 0 <= at - patch.address < PATCH_BYTES
+            0 <= resume_address - vdso.address < len(vdso.image)
+            or 0 <= resume_address - patch.address < PATCH_BYTES
         )
-        if in_trampoline or trampoline().is_between(at - vdso.address):
+        if in_trampoline or trampoline().is_between(resume_address - vdso.address):
             raise _Reading(f"process {vdso.process} reads its clock all the time")
     address = allocate(hold, vdso) if patch is None else patch.address
     now = time.monotonic_ns()
@@ -160,7 +166,7 @@ def _write(hold: Hold, vdso: Vdso, note: Note, until: int) -> None:
     if note.monotonic and (patch is None or patch.note != note):
         ahead += note.jump_ms * 1_000_000
     writes = trampoline().writes(address - vdso.address, _settings(note, now, ahead).lasting(until), note)
-    hold.write(vdso.process, {vdso.address + at: content for at, content in writes.items()})
+    hold.write(vdso.process, {vdso.address + offset: content for offset, content in writes.items()})
 
 
 def _place_of(thread: Path) -> int:
@@ -175,26 +181,28 @@ def _place_of(thread: Path) -> int:
 
 
 def _settings(note: Note, now: int, ahead: int) -> Settings:
-    """Builds settings that take effect now; `ahead` is what its monotonic clock is to be ahead by.
+    """Builds settings that take effect at `now`, with the monotonic clock `ahead` of the true one by that
+    many ns.
 
-    All processes of a container have one wall clock, however late they were started.
+    All processes of a container share one wall clock, however late they were started.
     """
     rate = note.drift_ppm * RATE_1 // 1_000_000
     moved = note.jump_ms * 1_000_000 + ((now - note.began) * rate >> 32)
-    shown = [0] * CLOCKS
+    readings = [0] * CLOCKS
     for clock in WALL if note.wall else ():
-        shown[clock] = now + _from_monotonic(clock) + moved
+        readings[clock] = now + _from_monotonic(clock) + moved
     for clock in MONOTONIC if note.monotonic else ():
-        shown[clock] = now + _from_monotonic(clock) + ahead
-    return Settings(tuple(shown), now, rate, 0, ahead)
+        readings[clock] = now + _from_monotonic(clock) + ahead
+    return Settings(tuple(readings), now, rate, 0, ahead)
 
 
 def _from_monotonic(clock: int) -> int:
     """Measures this clock's offset from the monotonic clock, using the least disturbed sample."""
+    # Clocks 5 and 6 are the coarse variants, whose precise counterparts are measured instead.
     precise = {5: time.CLOCK_REALTIME, 6: time.CLOCK_MONOTONIC}.get(clock, clock)
     if precise == time.CLOCK_MONOTONIC:
         return 0
-    samples = []
+    samples: list[tuple[int, int]] = []
     for _ in range(5):
         before = time.monotonic_ns()
         reading = time.clock_gettime_ns(precise)

@@ -1,7 +1,7 @@
-"""Builds the patch that shifts a process's clocks: its vDSO's functions jump to our code. Pure.
+"""Builds the patch that shifts a process's clocks: its vDSO's functions jump to our code. No I/O.
 
 A patch holds the settings, the code (`trampoline.c`) that reads them at every call, and a note that says
-whose it is. The settings include a deadline, so the shift ends by itself. Offsets are relative to the start
+who owns it. The settings include a deadline, so the shift ends by itself. Offsets are relative to the start
 of the vDSO, and may lie outside it.
 """
 
@@ -16,16 +16,18 @@ from faultlab_chaos.tracing.vdso import functions
 
 CODE: Final = Path(__file__).with_name(f"trampoline-{NATIVE.name}.bin").read_bytes()
 WALL: Final = (0, 5, 11)
-"""CLOCK_REALTIME, its coarse one, CLOCK_TAI."""
+"""CLOCK_REALTIME, CLOCK_REALTIME_COARSE and CLOCK_TAI."""
 MONOTONIC: Final = (1, 4, 6, 7)
-"""CLOCK_MONOTONIC, the raw one, the coarse one, CLOCK_BOOTTIME."""
+"""CLOCK_MONOTONIC, CLOCK_MONOTONIC_RAW, CLOCK_MONOTONIC_COARSE and CLOCK_BOOTTIME."""
 CLOCKS: Final = 12
 
 _SETTINGS: Final = struct.Struct(f"<{CLOCKS}qqqQq")
 SETTINGS_BYTES: Final = _SETTINGS.size
 PATCH_BYTES: Final = len(CODE) + NOTE_BYTES
 ORIGINAL: Final = 128
+"""The offset in a patch of the code that calls the kernel's original clock_gettime."""
 CLOCK_GETTIME: Final = 160
+"""The offset in a patch of its own clock_gettime."""
 _ENTRIES: Final = {"clock_gettime": CLOCK_GETTIME, "gettimeofday": 168, "time": 176}
 
 
@@ -33,12 +35,13 @@ class Settings(NamedTuple):
     """Mirrors `struct settings` in `trampoline.c`; times in ns."""
 
     shown: tuple[int, ...]
-    """The shifted reading at `began`, by clock id; 0: it is not shifted."""
+    """The shifted reading at `began`, by clock id. 0 means that the clock is not shifted."""
     began: int
     """The start time on the true monotonic clock."""
     rate: int
     """The drift per nanosecond since `began`, in units of 2**-32."""
     span: int
+    """The time from `began` to the deadline."""
     left: int
     """The offset that monotonic clocks keep after the shift."""
 
@@ -47,14 +50,17 @@ class Settings(NamedTuple):
         return self.began + self.span
 
     def ahead(self, now: int) -> int:
-        """Returns the monotonic clock's offset from the true one."""
+        """Returns how far the shifted monotonic clock is ahead of the true one at `now`."""
         if not self.shown[1] or now >= self.until:
             return self.left
         return self.shown[1] - self.began + ((now - self.began) * self.rate >> 32)
 
     def lasting(self, until: int) -> "Settings":
-        """The same, to end then. A monotonic clock keeps what it has gained, and makes up for what it has
-        lost."""
+        """Returns these settings with the deadline `until`.
+
+        After the deadline, a monotonic clock keeps the time that it gained, and catches up on time that it
+        lost.
+        """
         left = self.left
         if self.shown[1]:
             left = max(0, self._replace(span=until - self.began + 1).ahead(until))
@@ -65,24 +71,30 @@ class Trampoline:
     """The machine code for the vDSO of this kernel."""
 
     def __init__(self, pristine: bytes) -> None:
-        """Raises KernelRefused if a function is missing or begins with unknown instructions."""
-        offered = functions(pristine)
+        """Prepares the patch for an unchanged vDSO image.
+
+        Raises KernelRefused if a function is missing or begins with unknown instructions.
+        """
+        function_offsets = functions(pristine)
         entries = {NATIVE.vdso_prefix + name: _ENTRIES[name] for name in NATIVE.vdso_clocks}
-        missing = [name for name in entries if name not in offered]
+        missing = [name for name in entries if name not in function_offsets]
         if missing:
             raise KernelRefused(f"the vDSO has no {missing[0]}")
         self.pristine = pristine
         tail = (len(pristine.rstrip(b"\0")) + 31) & ~15
         self.tail = tail if tail + PATCH_BYTES <= len(pristine) else None
         """The offset of the vDSO's unused end; None if a patch does not fit there."""
-        self._clock = offered[NATIVE.vdso_prefix + "clock_gettime"]
+        self._clock = function_offsets[NATIVE.vdso_prefix + "clock_gettime"]
         self._hook = NATIVE.hook(pristine, self._clock)
         self.code(0)  # Refuses unknown instructions before any process is stopped.
         # clock_gettime comes last: a patch counts as installed once that one jumps to it.
-        hooks = [(NATIVE.hook(pristine, offered[name]), at) for name, at in reversed(entries.items())]
-        self._targets = {hook.site: at - hook.lead for hook, at in hooks}
+        hooks = [
+            (NATIVE.hook(pristine, function_offsets[name]), entry_offset)
+            for name, entry_offset in reversed(entries.items())
+        ]
+        self._targets = {hook.site: entry_offset - hook.lead for hook, entry_offset in hooks}
         self.originals = {site: pristine[site : site + NATIVE.jump_bytes] for site in self._targets}
-        """Offset -> the bytes that the jumps to a patch replace."""
+        """The original bytes that the jumps to a patch replace, by offset."""
 
     def code(self, offset: int) -> bytes:
         """Returns the code between the settings and the note of a patch at `offset`."""
@@ -90,13 +102,19 @@ class Trampoline:
         return moved + CODE[ORIGINAL + len(moved) :]
 
     def writes(self, offset: int, settings: Settings, note: Note) -> dict[int, bytes]:
-        """Offset -> bytes that install a patch at `offset`, in the order in which to write them."""
+        """Returns the bytes that install a patch at `offset`, by offset and in the order in which to write
+        them.
+        """
         patch = _SETTINGS.pack(*settings.shown, *settings[1:]) + self.code(offset) + note.encode()
-        return {offset: patch} | {site: NATIVE.jump(site, offset + at) for site, at in self._targets.items()}
+        return {offset: patch} | {
+            site: NATIVE.jump(site, offset + target) for site, target in self._targets.items()
+        }
 
     def offset_in(self, image: bytes) -> int | None:
-        """Returns the offset of this vDSO's patch; None if it has none. Raises KernelRefused for a foreign
-        vDSO."""
+        """Returns the offset of the patch in a process's vDSO image, or None if the image is unpatched.
+
+        Raises KernelRefused if the vDSO is not this kernel's, or if another program has changed it.
+        """
         if image[:64] != self.pristine[:64]:
             raise KernelRefused("it is not a 64-bit process of this kernel")
         site = self._hook.site
@@ -108,8 +126,8 @@ class Trampoline:
         return target - self._targets[site]
 
     def is_between(self, offset: int) -> bool:
-        """Whether a thread that is there would resume in the middle of a jump."""
-        return any(at < offset < at + NATIVE.jump_bytes for at in self._targets)
+        """Returns whether a thread at this offset would resume in the middle of one of the patch's jumps."""
+        return any(site < offset < site + NATIVE.jump_bytes for site in self._targets)
 
 
 def decode(patch: bytes) -> tuple[Settings, Note | None]:
@@ -118,10 +136,10 @@ def decode(patch: bytes) -> tuple[Settings, Note | None]:
 
 
 def deadline_update(address: int, settings: Settings) -> tuple[int, bytes]:
-    """Returns the write that changes only the deadline of the patch at `address`."""
+    """Returns the address and bytes that change only the deadline of the patch at `address`."""
     return address + SETTINGS_BYTES - 16, struct.pack("<Qq", settings.span, settings.left)
 
 
 def clock_update(address: int, clock: int, shown: int) -> tuple[int, bytes]:
-    """Returns the write that changes only one clock's reading at `began`."""
+    """Returns the address and bytes that change only one clock's reading at `began`."""
     return address + 8 * clock, struct.pack("<q", shown)

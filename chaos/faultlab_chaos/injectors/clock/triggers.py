@@ -1,4 +1,4 @@
-"""Shifts a clock at a moment: the tracer pauses the container there until the agent has patched it."""
+"""Shifts a clock at a failpoint: the tracer pauses the container there until the agent has patched it."""
 
 import threading
 import time
@@ -11,7 +11,9 @@ POLL_S: Final = 0.01
 
 
 def shift_at_moment(pause: Hold, lock: "threading.RLock", shift: Callable[[], object]) -> None:
-    """Waits for an armed pause in a thread, calls `shift` under `lock`, and ends the pause."""
+    """Starts a thread that waits until `pause` reaches its failpoint, calls `shift` under `lock`, and ends
+    the pause.
+    """
 
     def wait() -> None:
         while not pause.ended and not pause.report.reached_unix_ns:

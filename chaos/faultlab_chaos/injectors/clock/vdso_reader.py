@@ -1,14 +1,14 @@
 """Reads the clocks of other processes by running copies of their patches, without touching them.
 
-Started by `probe.py` with two offsets into a patch: where it calls the kernel's clock_gettime, and its own
-entry; then the number of that system call, and in hex the code of a far jump. It imports nothing of the
-project. It says `ready`; then each line of input is {"PROCESS": "HEX"}, the code and settings copied from
-that process. It runs them, compares with a system call, and answers
+`probe.py` starts it with four arguments: the offset at which a patch calls the kernel's clock_gettime, the
+offset of the patch's own entry, the number of that system call, and the code of a far jump in hex. It imports
+nothing from the project. It prints `ready`. Then each line of input is {"PROCESS": "HEX"}, with the code and
+settings copied from that process. It runs them, compares the results with a system call, and replies
 
     {"PROCESS": {"0": [SHIFT_NS, PPM], "1": [SHIFT_NS, PPM]}, ...}
 
-by clock id: how far it is ahead of the true one, and how much faster it runs than the true monotonic clock.
-The true wall clock would not do for that: a time service may be correcting it, by a bit each few ms.
+For each clock id, this says how far the clock is ahead of the true one, and how much faster it runs than the
+true monotonic clock. The true wall clock is no reference for speed, as a time service may be correcting it.
 """
 
 import ctypes
@@ -25,11 +25,12 @@ SAMPLE_INTERVAL_S = 0.02
 TRIES = 40
 
 Sample = dict[int, tuple[int, int, int]]
-"""Readings by clock id: the true monotonic time, how far the clock is ahead of that, and of the true one of
-its kind."""
+"""Three times in ns for each clock id: the true monotonic time, the clock's offset from that time, and its
+offset from the true clock with the same id.
+"""
 
 Reader = Callable[[int], int]
-"""Clock id -> its time in ns."""
+"""Takes a clock id and returns that clock's time in ns."""
 
 _libc = ctypes.CDLL(None)
 _timespec = (ctypes.c_long * 2)()
@@ -43,14 +44,14 @@ def true_ns(clock: int) -> int:
 
 def ahead(read: Reader, clock: int, true_clock: int) -> tuple[int, int]:
     """Returns the true time and the shifted clock's offset, in ns, from the least disturbed sample."""
-    samples = []
+    samples: list[tuple[int, int, int]] = []
     for _ in range(TRIES):
         before = true_ns(true_clock)
-        shown = read(clock)
+        shifted = read(clock)
         after = true_ns(true_clock)
-        samples.append((after - before, (before + after) // 2, shown))
-    _, true, shown = min(samples)
-    return true, shown - true
+        samples.append((after - before, (before + after) // 2, shifted))
+    _, true, shifted = min(samples)
+    return true, shifted - true
 
 
 def sample(read: Reader) -> Sample:
@@ -61,8 +62,8 @@ def sample(read: Reader) -> Sample:
 
 
 def seen(first: Sample, last: Sample) -> dict[int, tuple[int, int]]:
-    """Computes offset and drift from two samples of the same clocks."""
-    readings = {}
+    """Returns each clock's offset in ns and drift in ppm, from two samples of the same clocks."""
+    readings: dict[int, tuple[int, int]] = {}
     for clock, (now, after, shift) in last.items():
         began, before, _ = first[clock]
         readings[clock] = shift, round((after - before) * 1e6 / (now - began))
@@ -89,7 +90,7 @@ class Copy:
 
 
 def main() -> None:
-    """A line in, a line out, to the end of the input."""
+    """Replies to each line of input with one line of output, until the input ends."""
     print("ready", flush=True)
     for line in sys.stdin:
         readers: dict[str, Reader] = {

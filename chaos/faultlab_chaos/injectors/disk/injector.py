@@ -3,6 +3,7 @@
 import errno
 import zlib
 from contextlib import closing
+from itertools import chain
 from typing import ClassVar, Final
 
 from faultlab_chaos.agent.containers import Container
@@ -28,6 +29,8 @@ def _check_capability() -> None:
 
 
 class DiskInjector(TracedInjector[DiskInjection]):
+    """Slows or fails a container's file calls, loses its unsynced writes, or flips bits in its files."""
+
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = {
         "disk": CapabilityCheck(
             "DiskFault: delay and fail calls on files",
@@ -38,7 +41,7 @@ class DiskInjector(TracedInjector[DiskInjection]):
 
     def check(self, injection: DiskInjection) -> None:
         super().check(injection)
-        volumes = [path for paths in injection.volumes.values() for path in paths]
+        volumes = list(chain.from_iterable(injection.volumes.values()))
         expectations = {
             "absolute paths without ..": all(map(_is_plain, (injection.path, *volumes))),
             f"a delayMs of 1 to {MAX_DELAY_MS}": injection.action != "slow"
@@ -68,18 +71,19 @@ class DiskInjector(TracedInjector[DiskInjection]):
                 "seed": seed,
                 "done": max(injection.flipped.get(pod.name, 0), int(earlier.counters.get("flippedBits", 0))),
             }
-        slow = injection.action == "slow"
+        is_slow = injection.action == "slow"
         return "fileCalls", {
             "path": injection.path,
             "calls": injection.calls,
-            "delay_s": injection.delay_ms / 1000 if slow else 0.0,
-            "error": 0 if slow else getattr(errno, injection.error),
+            "delay_s": injection.delay_ms / 1000 if is_slow else 0.0,
+            "error": 0 if is_slow else getattr(errno, injection.error),
             "share": injection.percent / 100,
             "seed": seed,
         }
 
 
 def _is_plain(path: str) -> bool:
+    """Returns whether the path is absolute, printable, not too long, and free of `..`."""
     return (
         path.startswith("/")
         and path.isprintable()

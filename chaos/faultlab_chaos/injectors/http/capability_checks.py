@@ -1,6 +1,6 @@
 """Finds out whether a node can divert and end connections, by doing it in a network that is thrown away.
 
-No relay is started for it: the kernel is what differs between nodes, and every agent would pay for the start.
+The checks start no relay: only the kernel differs between nodes, and the start would slow every agent.
 """
 
 import select
@@ -38,10 +38,10 @@ def _divert() -> None:
                 f"cannot list connections: {error.strerror}; the node needs the module tcp_diag"
             ) from error
         diversion.renew(LEASE_MS, listeners, ())
-        with socket.create_connection(server.getsockname(), TIMEOUT_S), select.epoll() as waiting:
-            waiting.register(server, select.EPOLLIN)
-            waiting.register(diversion.listeners[0], select.EPOLLIN)
-            if [ready for ready, _ in waiting.poll(TIMEOUT_S)] != [diversion.listeners[0].fileno()]:
+        with socket.create_connection(server.getsockname(), TIMEOUT_S), select.epoll() as poller:
+            poller.register(server, select.EPOLLIN)
+            poller.register(diversion.listeners[0], select.EPOLLIN)
+            if [ready for ready, _ in poller.poll(TIMEOUT_S)] != [diversion.listeners[0].fileno()]:
                 raise KernelRefused("the kernel accepted the fault, but a connection went around it")
 
 

@@ -1,4 +1,4 @@
-"""Finds, measures and ends the connections that a server holds without the relay. See sock_diag(7)."""
+"""Finds, measures and ends the connections to a server that bypass the relay. See sock_diag(7)."""
 
 import os
 import struct
@@ -16,7 +16,7 @@ from faultlab_chaos.netlink import Netlink
 from faultlab_chaos.sock_diag import ESTABLISHED, LISTEN, SOCK_DIAG, TcpSocket
 
 GRACE_S: Final = 1.0
-"""How long a connection that is in use may take to become idle. Then it is ended all the same."""
+"""How long a busy connection may take to become idle. After that it is ended anyway."""
 MAX_SEARCH_S: Final = 5.0
 """How long the agent looks for the process that holds a connection before it refuses the fault."""
 _QUIET_MS: Final = 50
@@ -25,7 +25,9 @@ _QUIET_IF_UNSURE_MS: Final = 500
 _KEEP: Final = "write openConnections: keep to leave older connections alone"
 
 _INFO: Final = struct.Struct("=44xI4xI64xQQ")
-"""Of `tcp_info`: the milliseconds since data was last sent and received, and the bytes of each direction."""
+"""Unpacks from `tcp_info` the milliseconds since data was last sent and received, and the bytes sent and
+received.
+"""
 
 
 class _Connection(NamedTuple):
@@ -44,10 +46,11 @@ class _Known:
 
 
 class DirectConnections:
-    """Made in the pod's network namespace, just before new connections are diverted. Raises OSError.
+    """Tracks the connections to one server port that bypass the relay.
 
-    Connections inside the pod count only `with_loopback`, and only if they are open already: later ones are
-    the relay's own.
+    Create it in the pod's network namespace, just before new connections are diverted. Raises OSError.
+    Connections from inside the pod count only with `with_loopback`, and only if they are already open,
+    because later ones are the relay's own.
     """
 
     def __init__(self, port: int, *, with_loopback: bool) -> None:
@@ -68,7 +71,7 @@ class DirectConnections:
 
     def find_listeners(self) -> set[IPv4Address | IPv6Address]:
         """Returns the addresses on which a server listens now, with 0.0.0.0 and :: for all of a family."""
-        addresses = set()
+        addresses: set[IPv4Address | IPv6Address] = set()
         for listener in sock_diag.tcp_sockets(self._netlink, (LISTEN,), self._port):
             addresses.add(listener.own)
             if listener.own.is_unspecified and not listener.is_v6_only:
@@ -78,8 +81,11 @@ class DirectConnections:
 
     def begin(self, now_s: float) -> None:
         """Notes the connections that are open now. Call it before the first one is diverted."""
-        found = (each for each in self._connections() if self._with_loopback or not each.is_local)
-        self._known = {each.socket.id: _Known(now_s, each.received_bytes) for each in found}
+        self._known = {
+            connection.socket.id: _Known(now_s, connection.received_bytes)
+            for connection in self._connections()
+            if self._with_loopback or not connection.is_local
+        }
 
     def update(self, now_s: float, *, end: bool) -> None:
         """Counts what the connections have carried. With `end`, it ends those that are idle or overdue.
@@ -87,7 +93,7 @@ class DirectConnections:
         Raises KernelRefused if a connection cannot be ended.
         """
         earlier, self._known = self._known, {}
-        due = []
+        due: list[TcpSocket] = []
         for connection in self._connections():
             if connection.is_local and connection.socket.id not in earlier:
                 continue
@@ -108,6 +114,7 @@ class DirectConnections:
         known.received_bytes = connection.received_bytes
 
     def _end_if_due(self, listed: TcpSocket, descriptor: Descriptor | None, now_s: float) -> None:
+        """Reads a connection again, and resets it if it is still idle or overdue. Raises KernelRefused."""
         # A request may have arrived since the list was made, above all on a busy machine.
         current = sock_diag.look_again(self._netlink, listed)
         if current is None or current.state != ESTABLISHED:
@@ -134,14 +141,16 @@ class DirectConnections:
             )
 
     def _connections(self) -> Iterator[_Connection]:
+        """Yields the port's established connections, except the relay's and probes that have sent nothing."""
         for tcp_socket in sock_diag.tcp_sockets(self._netlink, (ESTABLISHED,), self._port):
-            if not tcp_socket.is_transparent:  # Those are the relay's.
+            if not tcp_socket.is_transparent:  # Transparent sockets are the relay's.
                 connection = _connection(tcp_socket)
                 if connection.received_bytes or not is_probe_port(tcp_socket.peer_port):
                     yield connection
 
 
 def _is_due(connection: _Connection, known: _Known, now_s: float) -> bool:
+    """Returns whether the connection should be ended now, because it is idle or its grace period is over."""
     return connection.is_idle or now_s - known.since_s >= GRACE_S
 
 
@@ -154,9 +163,10 @@ def _connection(found: TcpSocket) -> _Connection:
 
 
 def _has_answered(sent_ms: int, received_ms: int) -> bool:
-    """Whether the server spoke last, given the time since it last sent and received.
+    """Returns whether the server was the last to send, given the time since it last sent and received.
 
-    The kernel's clock is coarse. Equal times are a quick answer, or a request right after an answer.
+    The kernel's clock is coarse, so equal times may mean a quick response, or a request right after a
+    response.
     """
     if sent_ms == received_ms:
         return sent_ms >= _QUIET_IF_UNSURE_MS

@@ -23,15 +23,15 @@ class Descriptor(NamedTuple):
 
 def find_descriptors(inodes: Collection[int], network_inode: int) -> dict[int, Descriptor]:
     """Returns a descriptor for each of the sockets that a visible process has open, by the socket's inode."""
-    wanted = {f"socket:[{inode}]": inode for inode in inodes}
+    inode_by_link = {f"socket:[{inode}]": inode for inode in inodes}
     found: dict[int, Descriptor] = {}
-    if not wanted:
+    if not inode_by_link:
         return found
     for pid in _list_processes(network_inode):
         for number, target in _list_descriptors(pid):
-            if inode := wanted.get(target):
+            if inode := inode_by_link.get(target):
                 found[inode] = Descriptor(pid, number, inode)
-        if len(found) == len(wanted):
+        if len(found) == len(inode_by_link):
             break
     return found
 
@@ -62,7 +62,7 @@ def disconnect(descriptor: Descriptor) -> bool:
 
 def _list_processes(network_inode: int) -> Iterator[int]:
     """Yields the processes in this network namespace first, as they nearly always hold its sockets."""
-    others = []
+    others: list[int] = []
     for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
         with suppress(OSError):  # It has ended, or may not be inspected.
             if os.stat(f"/proc/{pid}/ns/net").st_ino == network_inode:
@@ -73,6 +73,7 @@ def _list_processes(network_inode: int) -> Iterator[int]:
 
 
 def _list_descriptors(pid: int) -> Iterator[tuple[int, str]]:
+    """Yields the number and link target of each of the process's file descriptors."""
     with suppress(OSError):
         for name in os.listdir(f"/proc/{pid}/fd"):
             with suppress(FileNotFoundError):

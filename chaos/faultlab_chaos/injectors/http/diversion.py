@@ -82,12 +82,16 @@ _IPV6: Final = _Family(socket.AF_INET6, "::1", (socket.IPPROTO_IPV6, 75), 7, 8, 
 
 
 class Diversion:
-    """Made in the pod's network namespace. It diverts nothing until `renew`. Raises KernelRefused."""
+    """Redirects new connections to one port of a pod to the relay's listeners.
+
+    Create it in the pod's network namespace. It diverts nothing until `renew` is called. Raises
+    KernelRefused.
+    """
 
     def __init__(self, port: int, *, with_loopback: bool) -> None:
         self.name = NAME_PREFIX + secrets.token_hex(3)
         self.listeners: list[socket.socket] = []
-        """For the relay to take over."""
+        """The listening sockets that receive the diverted connections, which the relay takes over."""
         self._port = port
         self._netlink = Netlink(NETFILTER)
         try:
@@ -102,9 +106,9 @@ class Diversion:
     def renew(
         self, lease_ms: int, listeners: Collection[IPv4Address | IPv6Address], loads: Collection[str]
     ) -> None:
-        """Diverts the connections to the server's `listeners` for this long from now.
+        """Diverts connections to the server's addresses (`listeners`) for `lease_ms` from now.
 
-        The probes from the addresses in `loads` are spared.
+        Probes from the addresses in `loads` are not diverted.
         """
         port = self._port.to_bytes(2)
         keys = {_LEASED: [port], _CLOSED: [] if listeners else [port]}
@@ -112,13 +116,13 @@ class Diversion:
         for family in (_IPV4, _IPV6):
             keys[family.loads_set] = _pack(family, load_addresses)
             keys[family.listeners_set] = _pack(family, listeners)
-        messages = []
-        for name, own in keys.items():
+        messages: list[Message] = []
+        for name, set_keys in keys.items():
             timeout_ms = min(lease_ms, _MAX_CLOSED_MS) if name == _CLOSED else lease_ms
             timeout = attribute(4, max(timeout_ms, 1).to_bytes(8))  # To the kernel, 0 means forever.
             messages.append(self._message(nft.DELETE_ELEMENTS, attribute(2, name), flags=0))
-            if own:
-                elements = nested(3, *(nested(1, nft.value(1, key), timeout) for key in own))
+            if set_keys:
+                elements = nested(3, *(nested(1, nft.value(1, key), timeout) for key in set_keys))
                 messages.append(self._message(nft.NEW_ELEMENTS, attribute(2, name), elements))
         try:
             self._netlink.request(nft.transaction(messages))
@@ -126,12 +130,13 @@ class Diversion:
             raise _refused(error) from error
 
     def close(self) -> None:
-        """The kernel has removed the table when this returns. Repeatable."""
+        """Removes the table and closes the listeners. May be called repeatedly."""
         self._netlink.close()
         for listener in self.listeners:
             listener.close()
 
     def _listen(self, family: _Family) -> int:
+        """Opens a transparent listener on the family's loopback address, and returns its port."""
         listener = socket.socket(family.number)
         try:
             listener.setsockopt(*family.transparent_option, 1)
@@ -154,7 +159,8 @@ class Diversion:
         for identifier, (name, key_type, length) in enumerate(sets):
             key = nft.number(4, key_type), nft.number(5, length), nft.number(10, identifier)
             yield self._message(nft.NEW_SET, attribute(2, name), nft.number(3, nft.SET_TIMEOUT), *key)
-        divert, refuse = [], []
+        divert: list[bytes] = []
+        refuse: list[bytes] = []
         for family, port in ports.items():
             exceptions = _build_exceptions(family, with_loopback)
             divert += [*exceptions, *_build_diversions(family, port)]
@@ -173,7 +179,7 @@ class Diversion:
 
 
 def table_names() -> list[str]:
-    """The tables of diversions in the calling thread's network namespace. Raises OSError."""
+    """Returns the names of the diversion tables in the calling thread's network namespace. Raises OSError."""
     with closing(Netlink(NETFILTER)) as netlink:
         entries = netlink.dump(nft.SUBSYSTEM << 8 | nft.GET_TABLE, struct.pack("!BBH", _INET, 0, 0))
     names = (dict(attributes_of(entry[4:]))[1].rstrip(b"\0").decode(errors="replace") for entry in entries)
@@ -181,10 +187,12 @@ def table_names() -> list[str]:
 
 
 def _pack(family: _Family, addresses: Collection[IPv4Address | IPv6Address]) -> list[bytes]:
+    """Returns the addresses that belong to this family, as bytes."""
     return [address.packed for address in addresses if len(address.packed) == family.address_length]
 
 
 def _build_exceptions(family: _Family, with_loopback: bool) -> list[bytes]:
+    """Returns the rules that accept loopback traffic (or only the relay's own) and the load's probes."""
     spared = nft.meta(_META_IIF) + nft.compare(struct.pack("=I", _LOOPBACK_INDEX))
     if with_loopback:
         spared += nft.load(nft.NETWORK_HEADER, family.hop_limit_offset, 1)
@@ -199,6 +207,7 @@ def _build_exceptions(family: _Family, with_loopback: bool) -> list[bytes]:
 
 
 def _build_diversions(family: _Family, relay_port: int) -> list[bytes]:
+    """Returns the rules that divert a connection if the server listens on its address or on all addresses."""
     length = family.address_length
     destination = nft.load(nft.NETWORK_HEADER, family.source_offset + length, length)
     wildcard = nft.immediate(bytes(length))

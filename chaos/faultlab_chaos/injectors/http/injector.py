@@ -20,17 +20,20 @@ from faultlab_chaos.injectors.http.diversion import table_names
 from faultlab_chaos.injectors.http.interceptor import Interceptor, Lease, LeaseKey
 
 MAX_RELAYS: Final = 32
-"""On one node, with those that are draining. Each is a process of its own."""
+"""The maximum number of relays on one node, including those that are draining. Each is a process."""
 MAX_ADDRESSES: Final = 1024
 MAX_PROBES: Final = 32
 _KEPT_RESULTS: Final = 256
 _WAIT_S: Final = 0.3
-"""Short, because the other injectors' leases wait meanwhile."""
+"""How long to wait for the interceptors. It is short, because the other injectors' leases wait meanwhile."""
 _STOP_S: Final = 2.0
 
 
 class _Place(NamedTuple):
-    """A pod keeps its network when a container is restarted, so the container is no part of this."""
+    """One port of one pod.
+
+    It names no container, because a pod keeps its network when a container restarts.
+    """
 
     namespace: str
     pod: str
@@ -39,7 +42,11 @@ class _Place(NamedTuple):
 
 
 class HttpInjector:
-    """See `Injector`. Injections on the same port of a pod share one relay, whoever owns them."""
+    """Passes the HTTP requests to a pod's port through a relay that applies fault rules. Implements
+    `Injector`.
+
+    Injections on the same port of a pod share one relay, whoever owns them.
+    """
 
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = CHECKS
 
@@ -48,7 +55,7 @@ class HttpInjector:
         self._host = host_namespaces()
         self._current: dict[_Place, Interceptor] = {}
         self._all: list[Interceptor] = []
-        """With those that were replaced, until they have drained."""
+        """All interceptors, including replaced ones until they have drained."""
         self._ended: deque[InjectionState] = deque(maxlen=_KEPT_RESULTS)
 
     def check(self, injection: HttpInjection) -> None:
@@ -74,25 +81,25 @@ class HttpInjector:
         wanted: dict[_Place, dict[LeaseKey, Lease]] = {}
         for injection in injections:
             for target in injection.pods:
-                place = _Place(target.pod.namespace, target.pod.name, target.pod.uid, target.port)
-                targets[place] = target
+                pod_port = _Place(target.pod.namespace, target.pod.name, target.pod.uid, target.port)
+                targets[pod_port] = target
                 lease = Lease(injection, now_s + injection.lease_ms / 1000)
-                wanted.setdefault(place, {})[LeaseKey(owner, injection.id)] = lease
+                wanted.setdefault(pod_port, {})[LeaseKey(owner, injection.id)] = lease
 
-        for place, interceptor in self._current.items():
+        for pod_port, interceptor in self._current.items():
             others = {key: lease for key, lease in interceptor.leases.items() if key.owner != owner}
-            if place not in wanted and others != interceptor.leases:
+            if pod_port not in wanted and others != interceptor.leases:
                 interceptor.want(others)
 
-        refused = []
+        refused: list[InjectionState] = []
         found = self._finder.find({target.pod for target in targets.values()})
-        for place, target in targets.items():
+        for pod_port, target in targets.items():
             try:
-                self._lease(place, target, found[target.pod], owner, wanted[place])
+                self._lease(pod_port, target, found[target.pod], owner, wanted[pod_port])
             except ChaosError as error:
                 refused += [
                     InjectionState(key.injection_id, owner, target.pod, False, str(error))
-                    for key in wanted[place]
+                    for key in wanted[pod_port]
                 ]
         ids = {injection.id for injection in injections}
         return refused + [state for state in self._states() if state.owner == owner and state.id in ids]
@@ -106,23 +113,27 @@ class HttpInjector:
         return list(self._ended.copy())
 
     def leftovers(self) -> list[Leftover]:
-        """Looks for tables and relays that no interceptor has."""
+        """Finds diversion tables and relay processes that belong to no interceptor."""
         relays = list(_relay_processes())
         found: dict[str, str] = {}
         for container in self._finder.running():
             with suppress(ChaosError, OSError), self._finder.open(container) as namespace:
                 if namespace.inode in self._host:
                     continue
-                tables = set(namespace.run(table_names)) - {each.table for each in self._all}
+                tables = set(namespace.run(table_names)) - {interceptor.table for interceptor in self._all}
                 pids = {pid for pid, inode in relays if inode == namespace.inode}
-                pids -= {each.relay_pid for each in self._all}
+                pids -= {interceptor.relay_pid for interceptor in self._all}
                 found |= {f"nftables table {name}": container.container_id for name in tables}
                 found |= {f"HTTP relay with process id {pid}": container.container_id for pid in pids}
         return [Leftover(container_id, description) for description, container_id in found.items()]
 
     def tidy(self) -> None:
-        self._all = [each for each in self._all if not each.is_over]
-        self._current = {place: each for place, each in self._current.items() if each in self._all}
+        self._all = [interceptor for interceptor in self._all if not interceptor.is_over]
+        self._current = {
+            pod_port: interceptor
+            for pod_port, interceptor in self._current.items()
+            if interceptor in self._all
+        }
 
     def undo(self) -> None:
         for interceptor in self._all:
@@ -133,14 +144,18 @@ class HttpInjector:
         self.tidy()
 
     def close(self) -> None:
-        """Heals as well: no other agent could take the relays over."""
+        """Ends all injections too, because no other agent could take over the relays."""
         self.undo()
 
     def _states(self) -> list[InjectionState]:
+        """Waits briefly for the interceptors to catch up, and returns the states of all their leases."""
         deadline_s = time.monotonic() + _WAIT_S
         for interceptor in self._all:
             interceptor.wait(deadline_s)
-        return [state for interceptor in self._all for state in interceptor.states()]
+        states: list[InjectionState] = []
+        for interceptor in self._all:
+            states += interceptor.states()
+        return states
 
     def _lease(
         self,
@@ -150,15 +165,16 @@ class HttpInjector:
         owner: str,
         own: dict[LeaseKey, Lease],
     ) -> None:
-        """Gives the owner's leases to the place's interceptor, or to a new one. Raises ChaosError."""
+        """Gives the owner's leases to the port's interceptor, or to a new interceptor. Raises ChaosError."""
         current = self._current.get(place)
         before = {} if current is None else current.leases
         leases = {key: lease for key, lease in before.items() if key.owner != owner} | own
-        # Another fault gets another relay, but the one under which a relay failed is not repaired in silence.
-        may_stay = current is not None and not (current.failure and own.keys() - before.keys())
+        # After a relay has failed, a new fault gets a new relay. The fault under which it failed keeps
+        # reporting the failure.
+        can_reuse = current is not None and not (current.failure and own.keys() - before.keys())
         if (
             current is not None
-            and may_stay
+            and can_reuse
             and not self._has_moved(container, current)
             and current.want(leases)
         ):
@@ -177,12 +193,15 @@ class HttpInjector:
             )
         if current is not None:
             current.want({})
-        made = self._current[place] = Interceptor(namespace, target, self._ended.append)
-        self._all.append(made)
-        made.want(leases)
+        interceptor = self._current[place] = Interceptor(namespace, target, self._ended.append)
+        self._all.append(interceptor)
+        interceptor.want(leases)
 
     def _has_moved(self, container: Container | ContainerNotFound, interceptor: Interceptor) -> bool:
-        """Whether the pod has a new sandbox. Between two containers there may be no process to tell."""
+        """Returns whether the pod has a new network namespace.
+
+        False if it has no running container to check.
+        """
         if isinstance(container, Container):
             with suppress(ChaosError), self._finder.open(container) as namespace:
                 return namespace.inode != interceptor.inode
@@ -190,7 +209,7 @@ class HttpInjector:
 
 
 def _relay_processes() -> Iterator[tuple[int, int]]:
-    """Yields the id and the network's inode of each relay on the node."""
+    """Yields the pid and the network namespace's inode of each relay on the node."""
     for process in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):
             if f"\0-m\0{relay.__name__}.".encode() in (process / "cmdline").read_bytes():

@@ -34,7 +34,9 @@ _START_TIMEOUT_S: Final = 60.0
 _ANSWER_TIMEOUT_S: Final = 0.5
 _TICK_S: Final = 0.25
 _FAST_TICK_S: Final = 0.025
-"""To catch each older connection between two requests, and to notice soon that a server listens again."""
+"""The tick that is used to catch each older connection between two requests, and to notice soon that a server
+listens again.
+"""
 _WATCH_EVERY_S: Final = 1.0
 """How often direct connections are looked for while there are none. The kernel walks all sockets for it."""
 
@@ -51,7 +53,7 @@ class Lease(NamedTuple):
 
 @dataclass
 class _Account:
-    """What one lease has met so far."""
+    """The measurements of one lease so far."""
 
     series: int
     began_s: float
@@ -68,9 +70,10 @@ class _Parts(NamedTuple):
 
 
 class Interceptor:
-    """Takes the namespace over. `on_end` gets the last state of each lease, in the interceptor's thread.
+    """Runs the relay and the diversion for one port of a pod, in a thread of its own.
 
-    A relay that fails is not started again: its leases report the failure until they end.
+    It takes ownership of `namespace`. `on_end` gets the last state of each lease, in the interceptor's
+    thread. A relay that fails is not started again: its leases report the failure until they end.
     """
 
     def __init__(
@@ -87,7 +90,7 @@ class Interceptor:
         self._next_watch_s = 0.0
 
         self._changed = threading.Condition()
-        """Guards the following."""
+        """Guards the attributes below."""
         self._leases: dict[LeaseKey, Lease] = {}
         self._accounts: dict[LeaseKey, _Account] = {}
         self._asked = self._answered = 0
@@ -103,7 +106,10 @@ class Interceptor:
         return not self._thread.is_alive()
 
     def want(self, leases: Mapping[LeaseKey, Lease]) -> bool:
-        """Replaces all leases. Returns False, and does nothing, if the last one has already ended."""
+        """Replaces all leases.
+
+        Returns False, and does nothing, if the interceptor has retired after its last lease.
+        """
         with self._changed:
             if self._is_retired:
                 return False
@@ -114,13 +120,16 @@ class Interceptor:
             return True
 
     def refresh(self) -> None:
-        """Asks for new figures; see `wait`."""
+        """Asks the thread to apply the leases and read new counters; see `wait`."""
         with self._changed:
             self._asked += 1
             self._changed.notify_all()
 
     def wait(self, deadline_s: float) -> None:
-        """Waits until the relay has what was last asked for, unless it is still starting."""
+        """Waits until the latest request has been applied to the relay.
+
+        Returns at once while the relay is starting.
+        """
         with self._changed:
             self._changed.wait_for(
                 lambda: self._answered >= self._asked or self._is_starting or self._is_done,
@@ -128,7 +137,7 @@ class Interceptor:
             )
 
     def states(self) -> list[InjectionState]:
-        """One for each lease, and for each rule that the relay has not yet dropped."""
+        """Returns a state for each lease, and for each rule that the relay has not yet dropped."""
         with self._changed:
             return [self._state(key) for key in self._leases.keys() | self._accounts.keys()]
 
@@ -145,22 +154,22 @@ class Interceptor:
         return self._is_retired and not self._accounts
 
     def _state(self, key: LeaseKey) -> InjectionState:
-        lease, account = self._leases.get(key), self._accounts.get(key)
-        problem = self.failure or ("" if account else STARTING)
+        lease, stats = self._leases.get(key), self._accounts.get(key)
+        problem = self.failure or ("" if stats else STARTING)
         remaining_ms = 0 if lease is None else max(0, int((lease.until_s - time.monotonic()) * 1000))
         state = InjectionState(
             key.injection_id, key.owner, self._target.pod, not problem, problem, remaining_ms
         )
-        return state if account is None else replace(state, series=account.series, relay=account.report)
+        return state if stats is None else replace(state, series=stats.series, relay=stats.report)
 
     def _run(self) -> None:
         try:
             with ExitStack() as stack:
                 with self._namespace:
-                    parts = self._namespace.run(lambda: self._start(stack))
-                self._counts = parts.relay.ask(messages.Request(), _START_TIMEOUT_S).counts
-                self._serve(parts)
-                self._drain(parts.relay)
+                    components = self._namespace.run(lambda: self._start(stack))
+                self._counts = components.relay.ask(messages.Request(), _START_TIMEOUT_S).counts
+                self._serve(components)
+                self._drain(components.relay)
         except (ChaosError, OSError) as error:
             self._fail(str(error))
         except Exception as error:
@@ -179,25 +188,31 @@ class Interceptor:
         return _Parts(relay, diversion, direct)
 
     def _serve(self, parts: _Parts) -> None:
+        """Applies the current leases to the relay and the diversion on every tick, until no lease is left."""
         pause_s = 0.0
         while True:
-            leases, asked = self._next_leases(pause_s)
+            leases, generation = self._next_leases(pause_s)
             if not leases:
                 parts.diversion.close()
-            accounts = {key: self._accounts.get(key) or self._new_account(parts.direct) for key in leases}
-            rules = tuple(self._rule(lease, accounts[key]) for key, lease in leases.items())
+            stats_by_lease = {
+                key: self._accounts.get(key) or self._new_account(parts.direct) for key in leases
+            }
+            rules = tuple(self._rule(lease, stats_by_lease[key]) for key, lease in leases.items())
             self._counts = _ask(parts.relay, messages.Request(leases=rules))
-            ends = any(lease.injection.ends_connections for lease in leases.values())
+            ends_connections = any(lease.injection.ends_connections for lease in leases.values())
             listeners = parts.direct.find_listeners()
             if leases:
-                self._divert(parts, leases, listeners, ends)
-            self._publish(accounts, asked, parts.direct)
+                self._divert(parts, leases, listeners, ends_connections)
+            self._publish(stats_by_lease, generation, parts.direct)
             if not leases:
                 return
-            pause_s = _FAST_TICK_S if not listeners or (ends and parts.direct.open) else _TICK_S
+            pause_s = _FAST_TICK_S if not listeners or (ends_connections and parts.direct.open) else _TICK_S
 
     def _next_leases(self, pause_s: float) -> tuple[dict[LeaseKey, Lease], int]:
-        """Waits for a change. Returns the leases that have not run out, and the number of the change."""
+        """Waits up to `pause_s` for a change.
+
+        Returns the unexpired leases and the change's generation number.
+        """
         with self._changed:
             self._changed.wait_for(lambda: self._asked > self._answered, pause_s)
             now_s = time.monotonic()
@@ -206,7 +221,10 @@ class Interceptor:
             return dict(self._leases), self._asked
 
     def _rule(self, lease: Lease, account: _Account) -> messages.Lease:
-        """With one seed for all pods, each would draw the same requests, and a retry would fail again."""
+        """Converts a lease for the relay, with a seed that is specific to this pod.
+
+        With one seed for all pods, each would choose the same requests, and a retry would fail again.
+        """
         rule = lease.injection.rule
         seed = rule.seed + zlib.crc32(self._target.pod.name.encode())
         return messages.Lease(replace(rule, id=str(account.series), seed=seed), lease.until_s)
@@ -218,11 +236,14 @@ class Interceptor:
         listeners: set[IPv4Address | IPv6Address],
         ends: bool,
     ) -> None:
+        """Renews the diversion, and measures or ends the connections that bypass the relay."""
         now_s = time.monotonic()
         lease_ms = int((max(lease.until_s for lease in leases.values()) - now_s) * 1000)
         if self._is_starting:
             parts.direct.begin(now_s)
-        loads = {load for lease in leases.values() for load in lease.injection.loads}
+        loads: set[str] = set()
+        for lease in leases.values():
+            loads.update(lease.injection.loads)
         parts.diversion.renew(lease_ms, listeners, loads)
         if parts.direct.open or now_s >= self._next_watch_s:
             parts.direct.update(now_s, end=ends)
@@ -233,18 +254,23 @@ class Interceptor:
         return _Account(secrets.randbits(48), time.monotonic(), baseline, self._counts.cpu_seconds, report)
 
     def _publish(self, accounts: dict[LeaseKey, _Account], asked: int, direct: DirectConnections) -> None:
+        """Updates each lease's report from the latest counters, and makes the result visible to other
+        threads.
+        """
         with self._changed:
-            for account in (self._accounts | accounts).values():
-                account.report = _report(account, self._counts, direct)
+            for stats in (self._accounts | accounts).values():
+                stats.report = _report(stats, self._counts, direct)
             self._replace_accounts(accounts, asked)
 
     def _replace_accounts(self, accounts: dict[LeaseKey, _Account], asked: int) -> None:
+        """Reports the leases that have ended to `on_end`, and wakes the threads in `wait`."""
         for key in self._accounts.keys() - accounts.keys():
             self._on_end(replace(self._state(key), applied=False, message="", lease_remaining_ms=0))
         self._accounts, self._answered, self._is_starting = accounts, asked, False
         self._changed.notify_all()
 
     def _drain(self, relay: RelayClient) -> None:
+        """Lets the relay's open connections finish, for at most `DRAIN_S` or until `stop` is called."""
         deadline_s = time.monotonic() + DRAIN_S
         counts = _ask(relay, messages.Request(drain_until=deadline_s))
         while counts.open_connections and time.monotonic() < deadline_s and not self._hurry.wait(_TICK_S):
@@ -255,18 +281,21 @@ class Interceptor:
         _log.warning("pod %s: %s", self._target.pod.name, why)
         with self._changed:
             self.failure = why
-            for account in self._accounts.values():
-                account.report = replace(account.report, lost=True)
+            for stats in self._accounts.values():
+                stats.report = replace(stats.report, lost=True)
         while not self._is_done:
-            leases, asked = self._next_leases(_TICK_S)
+            leases, generation = self._next_leases(_TICK_S)
             with self._changed:
                 self._replace_accounts(
-                    {key: each for key, each in self._accounts.items() if key in leases}, asked
+                    {key: stats for key, stats in self._accounts.items() if key in leases}, generation
                 )
 
 
 def _ask(relay: RelayClient, request: messages.Request) -> RelayCounts:
-    """A busy relay gets more time, until `alive` gives it up. Raises KernelRefused."""
+    """Sends a request to the relay and returns its counters, retrying while it is busy.
+
+    Raises KernelRefused once the relay has ended or counts as stuck.
+    """
     while relay.alive():
         try:
             return relay.ask(request, _ANSWER_TIMEOUT_S).counts
@@ -276,7 +305,7 @@ def _ask(relay: RelayClient, request: messages.Request) -> RelayCounts:
 
 
 def _totals(counts: RelayCounts, direct: DirectConnections) -> dict[str, int]:
-    """The figures that all leases share, by their names in `RelayReport`."""
+    """Returns the counters that all leases share, by their field names in `RelayReport`."""
     callers = {address: count for address, count in counts.callers.items() if address != OTHER_CALLERS}
     return {
         "local": sum(count for address, count in callers.items() if ip_address(address).is_loopback),
@@ -288,18 +317,20 @@ def _totals(counts: RelayCounts, direct: DirectConnections) -> dict[str, int]:
 
 
 def _report(account: _Account, counts: RelayCounts, direct: DirectConnections) -> RelayReport:
-    own = next((each for each in counts.rules if each.id == str(account.series)), RuleCounts(""))
+    own_counts = next(
+        (rule_counts for rule_counts in counts.rules if rule_counts.id == str(account.series)), RuleCounts("")
+    )
     # Over less than a second, a short burst would look like overload.
     seconds = max(time.monotonic() - account.began_s, 1.0)
     return replace(
         account.report,
         listening=direct.listening,
-        seen=own.seen,
-        matched=own.matched,
-        affected=own.affected,
-        skipped=own.skipped,
-        tls_connections=own.tls_connections,
-        other_connections=own.other_connections,
+        seen=own_counts.seen,
+        matched=own_counts.matched,
+        affected=own_counts.affected,
+        skipped=own_counts.skipped,
+        tls_connections=own_counts.tls_connections,
+        other_connections=own_counts.other_connections,
         direct_connections=direct.open,
         cpu_percent=round(100 * (counts.cpu_seconds - account.cpu_before_s) / seconds),
         **{name: value - account.baseline[name] for name, value in _totals(counts, direct).items()},

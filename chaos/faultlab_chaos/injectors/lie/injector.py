@@ -39,12 +39,15 @@ def _check_capability() -> None:
 
 @dataclass
 class _Order:
+    """An order to lie that was given to one container."""
+
     id: str
     owner: str
     pod: PodRef
     container: Container
     page: Page
     told_before: int
+    """The member's count of lies when the order was given."""
     ended_ms: int | None = None
 
     @property
@@ -64,6 +67,8 @@ class _Order:
 
 
 class LieInjector:
+    """Orders members to forge or withhold messages, for the length of a lease. Implements `Injector`."""
+
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = {
         "lie": CapabilityCheck("LieFault: reach a member's memory page", _check_capability, ALLOW_PTRACE)
     }
@@ -82,12 +87,14 @@ class LieInjector:
             )
 
     def apply(self, owner: str, injections: Sequence[LieInjection]) -> list[InjectionState]:
-        wanted = {(injection.id, pod) for injection in injections for pod in injection.pods}
+        wanted: set[tuple[str, PodRef]] = set()
+        for injection in injections:
+            wanted.update((injection.id, pod) for pod in injection.pods)
         for order in self._orders.values():
             if order.owner == owner and (order.id, order.pod) not in wanted:
                 order.end()
         found = self._finder.find([pod for _, pod in wanted]) if wanted else {}
-        states = []
+        states: list[InjectionState] = []
         for injection in injections:
             for pod in injection.pods:
                 try:
@@ -99,6 +106,7 @@ class LieInjector:
     def _give(
         self, owner: str, injection: LieInjection, pod: PodRef, container: Container | ContainerNotFound
     ) -> _Order:
+        """Gives or renews one container's order. Raises ContainerNotFound, KernelRefused or OSError."""
         if isinstance(container, ContainerNotFound):
             raise container
         order = self._orders.get(container)
@@ -121,7 +129,9 @@ class LieInjector:
         return [order.state() for order in self._orders.values() if order.in_force]
 
     def ended(self) -> list[InjectionState]:
-        """A member confirms the end at its next tick."""
+        """Returns the states of ended orders, with a message until the member confirms the end at its next
+        tick.
+        """
         return [
             order.state("it has not confirmed the end" if order.page.lying and _runs(order) else "")
             for order in self._orders.values()

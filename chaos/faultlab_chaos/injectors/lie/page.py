@@ -10,7 +10,7 @@ from faultlab_chaos.tracing.processes import tree_of
 NAME: Final = "faultlab-lies"
 PAGE_BYTES: Final = 4096
 UNTIL_MS, TOLD, LYING, OFFERED, ORDER = 0, 8, 16, 64, 256
-"""Offsets. The agent writes the first and the last, the member the others."""
+"""The offsets of the page's fields. The agent writes UNTIL_MS and ORDER, and the member writes the others."""
 _LINK: Final = f"/memfd:{NAME} (deleted)"
 _NUMBER: Final = struct.Struct("=Q")
 
@@ -21,7 +21,7 @@ def now_ms() -> int:
 
 
 class Page:
-    """One member's open page."""
+    """The memory page that one member shares with the agent."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
@@ -29,8 +29,8 @@ class Page:
     @classmethod
     def of(cls, process: int) -> "Page | None":
         """Opens the page of a process or of one of its descendants, if there is one."""
-        for each in tree_of(process):
-            with suppress(OSError), os.scandir(f"/proc/{each}/fd") as links:
+        for descendant in tree_of(process):
+            with suppress(OSError), os.scandir(f"/proc/{descendant}/fd") as links:
                 for link in links:
                     with suppress(OSError):
                         if os.readlink(link) == _LINK and (descriptor := _open(link.path)) is not None:
@@ -39,6 +39,7 @@ class Page:
 
     @property
     def offered(self) -> list[str]:
+        """The names of the lies that the member knows."""
         return self._read(OFFERED, ORDER - OFFERED).partition(b"\0")[0].decode(errors="replace").split(",")
 
     @property
@@ -52,7 +53,7 @@ class Page:
 
     @property
     def lying(self) -> bool:
-        """Whether the member found an order when it last looked."""
+        """Whether the member found an order when it last checked."""
         return self._read(LYING, 1) != b"\0"
 
     def order(self, order: bytes, lease_ms: int) -> None:
@@ -75,10 +76,13 @@ class Page:
 
 
 def _open(link: str) -> int | None:
-    """Pins the file before it checks and opens it, because the pod can replace its descriptor meanwhile."""
+    """Opens the file behind a /proc descriptor link, or returns None if it is not a lie page.
+
+    Pins the file before checking it, because the pod can replace its descriptor meanwhile.
+    """
     pinned = os.open(link, os.O_PATH)
     try:
-        own = f"/proc/self/fd/{pinned}"
-        return os.open(own, os.O_RDWR | os.O_NONBLOCK) if os.readlink(own) == _LINK else None
+        pinned_path = f"/proc/self/fd/{pinned}"
+        return os.open(pinned_path, os.O_RDWR | os.O_NONBLOCK) if os.readlink(pinned_path) == _LINK else None
     finally:
         os.close(pinned)

@@ -78,18 +78,20 @@ def checks(
 
 
 def _socket_at(address: str) -> socket.socket:
+    """Gives the test interface this address, and returns a UDP socket on it that sends no checksums."""
     with IPRoute() as route:
         index = socket.if_nametoindex("trial")
         route.addr("add", index=index, address=address, prefixlen=24)
         route.link("set", index=index, state="up")
-    made = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    made.setsockopt(socket.SOL_SOCKET, _SO_NO_CHECK, 1)
-    made.settimeout(_RETRY_S)
-    made.bind((address, 0))
-    return made
+    udp_socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    udp_socket.setsockopt(socket.SOL_SOCKET, _SO_NO_CHECK, 1)
+    udp_socket.settimeout(_RETRY_S)
+    udp_socket.bind((address, 0))
+    return udp_socket
 
 
 def _transmit(message: bytes, sender: socket.socket, receiver: socket.socket) -> bytes:
+    """Sends the message until a datagram arrives, and returns that datagram. Raises KernelRefused."""
     for _ in range(int(TIMEOUT_S / _RETRY_S)):
         sender.sendto(message, receiver.getsockname())
         try:
@@ -100,7 +102,10 @@ def _transmit(message: bytes, sender: socket.socket, receiver: socket.socket) ->
 
 
 def _takes_the_rules(*, outgoing: bool) -> None:
-    """Tries the rules alone: the shaper has its own check."""
+    """Raises KernelRefused if the kernel rejects the shaper's nftables rules.
+
+    The shaper has its own check.
+    """
     with IPRoute() as route:
         route.link("add", ifname="detour", kind="veth", peer={"ifname": "trial"})
     detour, device = (Device(name, socket.if_nametoindex(name), bytes(6)) for name in ("detour", "trial"))

@@ -24,7 +24,7 @@ _IFA_ADDRESS, _IFA_LOCAL = 1, 2
 
 
 def check(injection_id: str, hosts: ExternalHosts) -> None:
-    """Raises RequestRefused."""
+    """Raises RequestRefused if the hosts exceed a limit or are not valid addresses."""
     check_count(f"external addresses of {injection_id}", len(hosts.networks), MAX_EXTERNAL)
     check_count(f"exempt addresses of {injection_id}", len(hosts.exempt), MAX_EXEMPT)
     try:
@@ -34,10 +34,10 @@ def check(injection_id: str, hosts: ExternalHosts) -> None:
 
 
 def node_addresses() -> tuple[str, ...]:
-    """Returns those of all interfaces in the calling thread's network. Raises OSError."""
+    """Returns the addresses of all interfaces in the calling thread's network. Raises OSError."""
     with closing(netlink.Netlink(netlink.ROUTE)) as route:
         entries = route.dump(_RTM_GETADDR, bytes(_ADDRESS_HEADER_BYTES))
-    found = []
+    found: list[str] = []
     for entry in entries:
         if entry[0] in (socket.AF_INET, socket.AF_INET6):
             fields = dict(netlink.attributes_of(entry[_ADDRESS_HEADER_BYTES:]))
@@ -46,7 +46,10 @@ def node_addresses() -> tuple[str, ...]:
 
 
 def ranges(hosts: ExternalHosts, of_node: Iterable[str], pid: int) -> Ranges:
-    """`pid` is a process of the pod."""
+    """Returns the address ranges that a fault on `hosts` covers in the pod of process `pid`.
+
+    Leaves out the exempt hosts, the node's addresses (`own_addresses`) and the pod's name servers.
+    """
     exempt = [*hosts.exempt, *of_node]
     for server in dns.resolver_of(pid).servers:
         with suppress(ValueError):

@@ -4,6 +4,7 @@ import socket
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import chain, product
 from typing import ClassVar, Final
 
 from msgspec.structs import replace
@@ -34,11 +35,11 @@ MAX_ADDRESSES: Final = 1024
 MAX_PORTS: Final = 16
 MAX_PATTERNS: Final = 16
 _TIMEOUT_S: Final = 0.7
-"""Short, because the other injectors' leases wait meanwhile."""
+"""The timeout for the shaper's replies. It is short, because the other injectors' leases wait meanwhile."""
 
 
 class NetworkInjector:
-    """See `Injector`."""
+    """Delays, drops or changes the packets of pods, through the shaper process. Implements `Injector`."""
 
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = checks(
         lambda finder, timeout_s: NetworkInjector(finder, timeout_s)
@@ -50,7 +51,7 @@ class NetworkInjector:
         self._host = host_namespaces()
         self._shaper: ShaperClient | None = None
         self._owners: set[str] = set()
-        """Those that may have leases with the shaper."""
+        """The owners that may have leases with the shaper."""
         self._sweeps = 0
 
     def check(self, injection: NetworkInjection) -> None:
@@ -78,7 +79,9 @@ class NetworkInjector:
             reply = self._ask(Request(owner=owner, leases=tuple(leases)), start=bool(leases))
         except (ChaosError, OSError) as error:
             self._owners.add(owner)
-            return refused + [InjectionState(x.rule.id, owner, x.rule.pod, False, str(error)) for x in leases]
+            return refused + [
+                InjectionState(lease.rule.id, owner, lease.rule.pod, False, str(error)) for lease in leases
+            ]
         self._owners = self._owners | {owner} if leases else self._owners - {owner}
         return [*refused, *reply.states]
 
@@ -93,7 +96,10 @@ class NetworkInjector:
         return None
 
     def leftovers(self) -> list[Leftover]:
-        """Looks for interfaces. A table needs no search: it is removed first, or with the same process."""
+        """Finds shaper interfaces that are not in use.
+
+        A table never outlasts its interface, so none is searched for.
+        """
         found: dict[str, Container] = {}
         for container in self._finder.running():
             with suppress(ChaosError, OSError), self._finder.open(container) as namespace:
@@ -121,10 +127,14 @@ class NetworkInjector:
         self._owners.clear()
 
     def close(self) -> None:
-        """Heals as well: no other agent could take the shaper over."""
+        """Ends all injections too, because no other agent could take over the shaper."""
         self.undo()
 
     def _running(self, *, start: bool) -> ShaperClient | None:
+        """Returns the live shaper.
+
+        If there is none, starts one if `start` is true, and otherwise returns None.
+        """
         if self._shaper is not None and not self._shaper.alive():
             self.undo()
         if self._shaper is None and start:
@@ -132,6 +142,10 @@ class NetworkInjector:
         return self._shaper
 
     def _ask(self, request: Request, *, start: bool = False) -> Reply:
+        """Sends a request to the shaper, and returns an empty reply if no shaper runs.
+
+        Raises KernelRefused.
+        """
         shaper = self._running(start=start)
         return Reply(0) if shaper is None else shaper.ask(request, self._timeout_s)
 
@@ -139,27 +153,36 @@ class NetworkInjector:
         self, owner: str, injections: Sequence[NetworkInjection]
     ) -> tuple[list[Lease], list[InjectionState]]:
         """Returns the leases, and the states of the pods that get none."""
-        shaped = [(injection, each) for injection in injections for each in injection.pods]
-        found = self._finder.find({each.pod for _, each in shaped})
-        located = {pod: self._locate(container) for pod, container in found.items()}
-        addresses = {address for _, each in shaped for address in _addresses(each)}
-        services = {address for _, each in shaped for service in each.services for address in service}
-        protected = {x: why for x in addresses if (why := why_protected(x, of_service=x in services))}
-        of_node = external.node_addresses() if any(each.external for each in injections) else ()
-        leases, refused, now = [], [], time.monotonic()
-        for injection, each in shaped:
-            refusals = [protected[x] for x in _addresses(each) if x in protected] if protected else []
-            place = refusals[0] if refusals else located[each.pod]
-            if isinstance(place, tuple):
-                pid, inode = place
+        targets: list[tuple[NetworkInjection, ShapedPod]] = []
+        for injection in injections:
+            targets += [(injection, shaped) for shaped in injection.pods]
+        found = self._finder.find({shaped.pod for _, shaped in targets})
+        locations = {pod: self._locate(container) for pod, container in found.items()}
+        protected = _find_protected([shaped for _, shaped in targets])
+        has_external = any(injection.external for injection in injections)
+        own_addresses = external.node_addresses() if has_external else ()
+
+        leases: list[Lease] = []
+        refused: list[InjectionState] = []
+        now = time.monotonic()
+        for injection, shaped in targets:
+            refusals: list[str] = []
+            if protected:
+                refusals = [protected[address] for address in _addresses(shaped) if address in protected]
+            location_or_error = refusals[0] if refusals else locations[shaped.pod]
+            if isinstance(location_or_error, tuple):
+                pid, inode = location_or_error
                 until = now + injection.lease_ms / 1000
-                leases += [Lease(rule, pid, inode, until) for rule in _rules(injection, each, pid, of_node)]
+                rules = _rules(injection, shaped, pid, own_addresses)
+                leases += [Lease(rule, pid, inode, until) for rule in rules]
             else:
-                refused.append(InjectionState(injection.id, owner, each.pod, False, str(place)))
+                refused.append(InjectionState(injection.id, owner, shaped.pod, False, str(location_or_error)))
         return leases, refused
 
     def _locate(self, container: Container | ContainerNotFound) -> tuple[int, int] | ChaosError:
-        """Returns a process of the pod and the inode of its network."""
+        """Returns the pid of a process in the pod and the inode of its network, or why the pod cannot be
+        shaped.
+        """
         if isinstance(container, ContainerNotFound):
             return container
         try:
@@ -174,7 +197,22 @@ class NetworkInjector:
         )
 
 
+def _find_protected(pods: Sequence[ShapedPod]) -> dict[str, str]:
+    """Returns the pods' peer addresses that no fault may touch, each with the reason."""
+    addresses: set[str] = set()
+    service_addresses: set[str] = set()
+    for shaped in pods:
+        addresses.update(_addresses(shaped))
+        service_addresses.update(*shaped.services)
+    return {
+        address: reason
+        for address in addresses
+        if (reason := why_protected(address, of_service=address in service_addresses))
+    }
+
+
 def _rules(injection: NetworkInjection, shaped: ShapedPod, pid: int, of_node: Sequence[str]) -> list[Rule]:
+    """Returns the shaper's rules for one pod: one for its peers, or one per direction for external hosts."""
     effects = tuple(_for_process(effect, pid) for effect in injection.effects)
     rule = Rule(injection.id, shaped.pod, _peers(shaped), injection.ports, effects, injection.seed)
     hosts = injection.external
@@ -189,13 +227,16 @@ def _peers(shaped: ShapedPod) -> tuple[tuple[str, ...], ...]:
 
 
 def _addresses(shaped: ShapedPod) -> list[str]:
-    return [address for peer in _peers(shaped) for address in peer]
+    return list(chain.from_iterable(_peers(shaped)))
 
 
 def _for_process(effect: Effect, pid: int) -> Effect:
-    """A short name such as `db` goes out with one of the pod's search domains, so patterns get them too."""
+    """Extends the patterns of a DNS effect with the pod's search domains. Returns other effects unchanged.
+
+    A query for a short name such as `db` is sent with one of those domains appended.
+    """
     if not isinstance(effect, Dns):
         return effect
     suffixes = ["", *(f".{domain}" for domain in dns.resolver_of(pid).search)]
     names = [pattern.rstrip(".").lower() for pattern in effect.patterns]
-    return replace(effect, patterns=tuple(name + suffix for name in names for suffix in suffixes))
+    return replace(effect, patterns=tuple(name + suffix for name, suffix in product(names, suffixes)))

@@ -22,7 +22,10 @@ _TIMEOUT_S: Final = 3.0
 
 
 def observe(finder: ContainerFinder, request: Observe) -> Observation:
-    """Blocks for the request's window. Raises RequestRefused if the container cannot be measured."""
+    """Measures one aspect of a container, blocking for the request's window.
+
+    Raises RequestRefused on failure.
+    """
     (container,) = finder.find([container_only(request.pod)]).values()
     if isinstance(container, ChaosError) or state_of(container.pid) in ("", "Z"):
         return Observation(running=False)
@@ -33,6 +36,7 @@ def observe(finder: ContainerFinder, request: Observe) -> Observation:
 
 
 def _activity(container: Container, request: Observe) -> dict[str, float]:
+    """Measures how long the container is stopped, and the CPU and memory that foreign processes use."""
     cpu, memory = (Cgroups().own(container, controller) for controller in ("cpu", "memory"))
     before, began = _foreign(container, cpu), time.monotonic()
     samples = [state_of(container.pid)]
@@ -45,15 +49,17 @@ def _activity(container: Container, request: Observe) -> dict[str, float]:
         figures["foreignCores"] = used_s / (time.monotonic() - began)
     if memory is not None:
         statuses = [status_of(pid) for pid in _foreign(container, memory)]
-        sizes_kb = (each.get(name, "0").split()[0] for each in statuses for name in ("RssAnon", "RssShmem"))
-        figures["foreignBytes"] = 1024 * sum(map(int, sizes_kb))
+        foreign_kb = 0
+        for status in statuses:
+            foreign_kb += sum(int(status.get(name, "0").split()[0]) for name in ("RssAnon", "RssShmem"))
+        figures["foreignBytes"] = 1024 * foreign_kb
     return figures
 
 
 def _foreign(container: Container, cgroup: Path | None) -> dict[int, float]:
-    """Returns the CPU seconds of the cgroup's processes that do not descend from the container's first."""
+    """Returns the CPU seconds, by pid, of the cgroup's processes that the container did not start."""
     members = set() if cgroup is None else set(map(int, (cgroup / "cgroup.procs").read_text().split()))
-    found = {}
+    found: dict[int, float] = {}
     for pid in members - tree_of(container.pid).keys():
         with suppress(OSError):
             found[pid] = cpu_seconds(pid)
@@ -61,7 +67,11 @@ def _foreign(container: Container, cgroup: Path | None) -> dict[int, float]:
 
 
 def _clocks(container: Container, _request: Observe) -> dict[str, float]:
-    """A clock is read by running a copy of its patch, which is out of the question for unknown code."""
+    """Returns the offsets of the container's wall and monotonic clocks, in seconds.
+
+    Raises KernelRefused if another program has patched the vDSO: a clock is read by running a copy of its
+    patch, and unknown code must not be run.
+    """
     try:
         installed(vdso_of(container.pid))
     except KernelRefused as error:
@@ -76,11 +86,11 @@ def _clocks(container: Container, _request: Observe) -> dict[str, float]:
 
 def _file_calls(container: Container, request: Observe) -> dict[str, float]:
     lease_ms = request.window_ms + int(_TIMEOUT_S * 1000)
-    with closing(Holder(_TIMEOUT_S)) as holder:
-        hold = holder.hold(container, lease_ms, "watchCalls", {"path": request.path})
+    with closing(Holder(_TIMEOUT_S)) as attacher:
+        attachment = attacher.hold(container, lease_ms, "watchCalls", {"path": request.path})
         time.sleep(request.window_ms / 1000)
-        hold.end()
-    return hold.report.counters
+        attachment.end()
+    return attachment.report.counters
 
 
 _OBSERVERS: Final[dict[Aspect, Callable[[Container, Observe], dict[str, float]]]] = {

@@ -1,6 +1,7 @@
-"""Whether a node can partition pods, found by doing it in a network that is thrown away.
+"""Finds out whether a node can partition pods, by doing it in a network that is thrown away.
 
-Whether a module's file exists says little: it may be built in, forbidden, or not loadable from here.
+Whether a kernel module's file exists says little: the module may be built in, forbidden, or not loadable from
+here.
 """
 
 import select
@@ -30,6 +31,7 @@ def _setns() -> None:
 
 
 def _drops(create: _Factory, source: str) -> Callable[[], None]:
+    """Returns a check that packets from `source` are dropped during a partition, and arrive after it."""
     ipv6 = ":" in source
     rule = DropRule(POD, (), (source,)) if ipv6 else DropRule(POD, (source,))
 
@@ -58,7 +60,7 @@ def _drops(create: _Factory, source: str) -> Callable[[], None]:
 
 
 def checks(create: _Factory) -> dict[str, CapabilityCheck]:
-    """Returns the checks by capability. Each one that needs an injector gets its own from `create`."""
+    """Returns the checks by capability. Each check that needs an injector gets a new one from `create`."""
     return {
         "setns": CapabilityCheck("enter the network namespaces of pods", _setns),
         "nftables": CapabilityCheck(

@@ -11,7 +11,7 @@ MAX_TABLES_PER_POD: Final = 64
 
 
 def check_partition(injection: PartitionInjection) -> None:
-    """Raises RequestRefused for one beyond a bound."""
+    """Raises RequestRefused if the partition has too many drop rules or addresses, or an invalid pod name."""
     check_count(f"deaf pods of {injection.id}", len(injection.deaf), MAX_DEAF_PODS)
     for rule in injection.deaf:
         check_pod(rule.pod)

@@ -1,7 +1,7 @@
-"""Threads that enter pods' networks, several at once, so that a cut of many pods is quick and close together.
+"""Threads that enter pods' networks in parallel, so that many pods are cut almost simultaneously.
 
 Closing a netlink socket after a transaction that removed something makes the kernel wait for a grace period
-(some 10 ms, nf_tables' `rcu_barrier`). Nobody has to wait for that: the result is handed over as soon as the
+(about 10 ms, nf_tables' `rcu_barrier`). The caller does not wait for that: it gets the result as soon as the
 transaction is in force, and other threads close the socket.
 """
 
@@ -18,7 +18,10 @@ _THREADS: Final = 8
 
 
 class PodWorkers:
-    """A pool; further work waits for a free thread."""
+    """A thread pool that runs functions on the partition tables of pods.
+
+    Excess work waits for a free thread.
+    """
 
     def __init__(self) -> None:
         self._pool = ThreadPoolExecutor(_THREADS, "pods")

@@ -22,7 +22,7 @@ def _ptrace(create: _Factory) -> None:
 
 
 def checks(create: _Factory) -> dict[str, CapabilityCheck]:
-    """Returns the checks by capability. Each one that needs an injector gets its own from `create`."""
+    """Returns the checks by capability. Each check gets a new injector from `create`."""
     return {
         "ptrace": CapabilityCheck(
             "ProcessFault: pause and kill processes", lambda: _ptrace(create), ALLOW_PTRACE

@@ -1,4 +1,4 @@
-"""Pauses and kills containers, at once or at a moment that their program names.
+"""Pauses and kills containers, at once or at a failpoint that their program names.
 
 A kill names the container by its id. The one that the kubelet starts in its place has another id, so it is
 never killed by mistake. A restart is delayed by hiding the exit from the runtime.
@@ -34,7 +34,7 @@ ENDED: Final = ("", "Z")
 
 _log = logging.getLogger(__name__)
 _Key = tuple[str, str, PodRef]
-"""Owner, injection and container."""
+"""Identifies a target by its owner, injection id and container."""
 
 
 @dataclass
@@ -55,11 +55,12 @@ class _Target:
 
     @property
     def waiting(self) -> bool:
+        """Whether the container has yet to reach its failpoint."""
         return self.trigger is not None and not self.reached_unix_ns
 
     @property
     def problem(self) -> str:
-        """Compares the request with the state that the kernel reports."""
+        """Why the container is not paused or dead as requested, according to the kernel. Empty if it is."""
         if self.error:
             return self.error
         if self.waiting and self.hold is not None:
@@ -74,7 +75,7 @@ class _Target:
 
 
 class ProcessInjector:
-    """See `Injector`."""
+    """Pauses and kills containers. Implements `Injector`."""
 
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = checks(
         lambda finder, timeout_s: ProcessInjector(finder, timeout_s)
@@ -88,7 +89,10 @@ class ProcessInjector:
         self._targets: dict[_Key, _Target] = {}
         self._successors = Successors(finder)
         self._watches: dict[tuple[str, str, str], Watch] = {}
-        """By owner, injection and pod name, since a pod that is created again has another reference."""
+        """The watches by owner, injection id and pod name.
+
+        The name is used because a recreated pod has another `PodRef`.
+        """
 
     def check(self, injection: ProcessInjection) -> None:
         check_count(f"pods of {injection.id}", len(injection.held) + len(injection.killed), MAX_PODS)
@@ -99,22 +103,25 @@ class ProcessInjector:
             raise RequestRefused(f"signal {injection.signal} of {injection.id}: expected 1 to {MAX_SIGNAL}")
 
     def apply(self, owner: str, injections: Sequence[ProcessInjection]) -> list[InjectionState]:
-        wanted = {(owner, each.id, pod): each for each in injections for pod in (*each.killed, *each.held)}
+        wanted: dict[_Key, ProcessInjection] = {}
+        for injection in injections:
+            for pod in (*injection.killed, *injection.held):
+                wanted[owner, injection.id, pod] = injection
+        # Release the owner's targets that are no longer requested, or that switch between pause and kill.
         for key, target in list(self._targets.items()):
             if key[0] == owner and (key not in wanted or target.kill != (key[2] in wanted[key].killed)):
                 self._targets.pop(key).release()
         self._watch_successors(owner, wanted)
         found = self._finder.find({container_only(pod) for _, _, pod in wanted})
-        states = []
+        states: list[InjectionState] = []
         for key, injection in wanted.items():
             pod = key[2]
             target = self._targets.setdefault(key, _Target(kill=pod in injection.killed))
             trigger = injection.trigger or (Trigger(UNNAMED) if injection.mark else None)
             target.trigger, target.error = pending(trigger, pod), ""
+            inject = self._kill if target.kill else self._pause
             try:
-                (self._kill if target.kill else self._pause)(
-                    injection, pod, target, found[container_only(pod)]
-                )
+                inject(injection, pod, target, found[container_only(pod)])
             except ChaosError as error:
                 target.error = str(error)
             target.until = time.monotonic() + injection.lease_ms / 1000
@@ -131,7 +138,7 @@ class ProcessInjector:
 
     def leftovers(self) -> list[Leftover]:
         """Finds stray tracers, whichever kind of fault they served."""
-        found = ((each.container_id, stray_tracer(each)) for each in self._finder.running())
+        found = ((running.container_id, stray_tracer(running)) for running in self._finder.running())
         return [Leftover(container, description) for container, description in found if description]
 
     def tidy(self) -> None:
@@ -148,12 +155,15 @@ class ProcessInjector:
             self._successors.end(self._watches.popitem()[1])
 
     def close(self) -> None:
-        """Resumes everything, since nobody could renew it."""
+        """Resumes all containers, because no other agent could renew their pauses."""
         self.undo()
         self._holder.close()
 
     def _watch_successors(self, owner: str, wanted: Mapping[_Key, ProcessInjection]) -> None:
-        """Comes before the kills, so that a tracer is ready when the runtime learns of an exit."""
+        """Starts, renews and ends the watches that keep this owner's killed containers down.
+
+        Call it before the kills, so that a tracer is ready when the runtime learns of an exit.
+        """
         down = {
             (owner, injection.id, pod.name): (injection, pod)
             for (_, _, pod), injection in wanted.items()
@@ -161,19 +171,18 @@ class ProcessInjector:
         }
         for member in [member for member in self._watches if member[0] == owner and member not in down]:
             self._successors.end(self._watches.pop(member))
-        holders = {}
+        attachers: dict[tuple[str, str, str], tuple[str, Holder]] = {}
         for member, (injection, pod) in down.items():
             if member not in self._watches:
                 # After a restart of the agent, only a successor is left to tell the name.
-                known = (each for each in (pod, *injection.held) if each.name == pod.name)
-                if name := next(
-                    filter(None, (self._finder.name_of(each.container_id) for each in known)), ""
-                ):
-                    holders[member] = name, self._holder.split()
+                refs = (ref for ref in (pod, *injection.held) if ref.name == pod.name)
+                names = (self._finder.name_of(ref.container_id) for ref in refs)
+                if name := next(filter(None, names), ""):
+                    attachers[member] = name, self._holder.split()
         deadline = time.monotonic() + self._gone_s
-        for member, (name, holder) in holders.items():
-            holder.wait_until_warm(deadline)
-            self._watches[member] = self._successors.watch(name, holder, down[member][0].lease_ms)
+        for member, (name, attacher) in attachers.items():
+            attacher.wait_until_warm(deadline)
+            self._watches[member] = self._successors.watch(name, attacher, down[member][0].lease_ms)
         for member, (injection, _) in down.items():
             if watch := self._watches.get(member):
                 self._successors.renew(watch, injection.lease_ms, exit_hidden=injection.unseen)
@@ -185,6 +194,7 @@ class ProcessInjector:
         target: _Target,
         container: Container | ContainerNotFound,
     ) -> None:
+        """Pauses the container, or renews its pause. Raises ChaosError."""
         if isinstance(container, ContainerNotFound):
             raise container
         if target.hold is None or target.hold.ended or target.hold.container != container:
@@ -200,6 +210,10 @@ class ProcessInjector:
         target: _Target,
         container: Container | ContainerNotFound,
     ) -> None:
+        """Kills the container, now or at its failpoint, and records any problem in `target.error`.
+
+        A tracer is attached only if it has to wait for the failpoint or hide the exit.
+        """
         needs_tracer = injection.unseen or target.waiting
         if target.hold is not None:
             target.hold.renew(injection.lease_ms)

@@ -16,11 +16,14 @@ from faultlab_chaos.errors import ChaosError
 from faultlab_chaos.tracing.holds import Hold, Holder
 
 IDLE_S: Final = 0.05
-"""The polling interval while every successor is held."""
+"""The polling interval while every successor is paused."""
 EXPECTING_S: Final = 0.01
-"""While one is missing. Runtimes take longer than this from the state directory to the state file."""
+"""The polling interval while a successor is expected.
+
+Runtimes take longer than this between creating the state directory and writing the state file.
+"""
 STARTING_S: Final = 0.001
-"""While one is missing and some container is being created."""
+"""The polling interval while a successor is expected and some container is being created."""
 CREATION_S: Final = 2.0
 """How long a directory without a running container counts as one that is being created."""
 
@@ -29,10 +32,10 @@ _log = logging.getLogger(__name__)
 
 @dataclass(eq=False)
 class Watch:
-    """The successors of one killed container."""
+    """A request to pause the successors of one killed container."""
 
     name: str
-    """See `ContainerFinder.name_of`."""
+    """The name that the container shares with its successors; see `ContainerFinder.read_name`."""
     holder: Holder
     until: float
     """The lease's expiry on the monotonic clock."""
@@ -41,11 +44,15 @@ class Watch:
 
     @property
     def vacant(self) -> bool:
+        """Whether no successor is paused at present."""
         return self.hold is None or self.hold.ended
 
 
 class Successors:
-    """Its thread runs only while there is a watch. The methods are for one other thread."""
+    """Watches for the successors of killed containers, and pauses them.
+
+    Its thread runs only while there is a watch. Call the methods from one other thread.
+    """
 
     def __init__(self, finder: ContainerFinder) -> None:
         self._finder = finder
@@ -55,10 +62,10 @@ class Successors:
         self._running = False
         self._first_seen: dict[str, float] = {}
         self._settled: set[str] = set()
-        """Containers that need no further look: they were there before, are held, or are somebody else's."""
+        """The containers that need no further check: they existed before, are paused, or match no watch."""
 
     def watch(self, name: str, holder: Holder, lease_ms: int) -> Watch:
-        """Pauses every container of this name that is created from now on. Takes over the holder."""
+        """Pauses every container of this name that is created from now on. Takes ownership of `attacher`."""
         watch = Watch(name, holder, time.monotonic() + lease_ms / 1000)
         with self._lock:
             if self._running:
@@ -79,7 +86,7 @@ class Successors:
                 self._wake.set()
 
     def end(self, watch: Watch) -> None:
-        """Its successor runs when this returns, and no other will be paused."""
+        """Ends a watch. When this returns, the paused successor runs, and no other will be paused."""
         with self._lock:
             self._watches.remove(watch)
         if watch.hold is not None:
@@ -101,7 +108,7 @@ class Successors:
             self._wake.wait(interval_s)
 
     def _look(self) -> float:
-        """Returns the time until the next look."""
+        """Pauses new containers that match a watch, and returns the seconds until the next poll."""
         now, listed = time.monotonic(), self._finder.listed()
         watches = [watch for watch in self._watches if watch.until > now]
         self._settled &= listed
@@ -116,7 +123,9 @@ class Successors:
                     _pause(watch, container)
             if container is not None or not matching:
                 self._settled.add(container_id)
-        self._first_seen = {each: self._first_seen.get(each, now) for each in listed - self._settled}
+        self._first_seen = {
+            pending_id: self._first_seen.get(pending_id, now) for pending_id in listed - self._settled
+        }
         expecting = [watch for watch in watches if not watch.exit_hidden and watch.vacant]
         for watch in expecting:
             watch.holder.warm()
@@ -127,7 +136,10 @@ class Successors:
 
 
 def _pause(watch: Watch, container: Container) -> None:
-    """A refusal is not retried: the operator's own request for that container will report it."""
+    """Pauses a successor.
+
+    A failure is not retried: the operator's own request for the container will report it.
+    """
     lease_ms = int((watch.until - time.monotonic()) * 1000)
     earlier = watch.hold
     try:

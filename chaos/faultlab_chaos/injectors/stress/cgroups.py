@@ -1,4 +1,4 @@
-"""Finds the cgroups that are a container's own, under cgroup v1 and v2."""
+"""Finds the cgroups that belong to one container, under cgroup v1 and v2."""
 
 import os
 from collections.abc import Iterable, Iterator
@@ -21,16 +21,20 @@ _UNLIMITED: Final = 2**62
 
 
 class MemoryLimit(NamedTuple):
+    """A container's memory cgroup, with its `limit` and the `unused` rest of it in bytes."""
+
     cgroup: Path
     limit: int
     events: Path
     """The file that counts `oom_kill`."""
     pod_events: Path
-    """The same file of the pod's cgroup, which outlasts the container's."""
+    """The `oom_kill` file of the pod's cgroup, which outlasts the container's."""
     unused: int
 
 
 class Cgroups:
+    """Reads the node's cgroup hierarchy."""
+
     def __init__(self, proc: Path = Path("/proc")) -> None:
         self._proc = proc
         self._root = proc / "1/root/sys/fs/cgroup"  # The node's view; the agent's own may be a subtree.
@@ -62,12 +66,18 @@ class Cgroups:
             ) from error
 
     def own(self, container: Container, controller: str) -> Path | None:
-        """Returns the cgroup only if it is named after this container and lists its process."""
+        """Returns the container's cgroup for a controller, or None if it has none of its own.
+
+        A cgroup qualifies only if it is named after the container and lists its process.
+        """
         try:
             lines = (self._proc / str(container.pid) / "cgroup").read_text().splitlines()
         except OSError:
             return None
-        paths = {name: line.split(":", 2)[2] for line in lines for name in line.split(":")[1].split(",")}
+        paths: dict[str, str] = {}
+        for line in lines:
+            _, controllers, cgroup_path = line.split(":", 2)
+            paths.update(dict.fromkeys(controllers.split(","), cgroup_path))
         hierarchy = controller if controller in paths else ""
         path = paths.get(hierarchy, "")
         if not _names(f"::{path}", container):
@@ -79,8 +89,11 @@ class Cgroups:
         return None
 
     def memory_limit(self, container: Container, stressed: Iterable[Container] = ()) -> MemoryLimit:
-        """Raises KernelRefused unless the container, and those that are `stressed` already, would all reach
-        their limits before the node runs out."""
+        """Returns the container's memory limit, after checking that it protects the node.
+
+        Raises KernelRefused unless this container and those that are already `stressed` would all reach their
+        limits before the node runs out of memory.
+        """
         found, reserved = self._read_limit(container), 0
         for other in set(stressed) - {container}:
             with suppress(KernelRefused):  # It has ended.
@@ -108,7 +121,7 @@ class Cgroups:
             if limit >= _UNLIMITED:
                 break
             # Not always the parent: crun puts the processes one level below the container's cgroup.
-            pod = next(each for each in cgroup.parents if not _names(f"::{each}", container))
+            pod = next(parent for parent in cgroup.parents if not _names(f"::{parent}", container))
             return MemoryLimit(cgroup, limit, cgroup / events_file, pod / events_file, limit - usage)
         raise KernelRefused("its container has no memory limit: set resources.limits.memory")
 
@@ -117,12 +130,16 @@ class Cgroups:
 
 
 def _names(line: str, container: Container) -> bool:
+    """Returns whether the innermost container in a line of `/proc/PID/cgroup` is this container."""
     member = membership(line)
     return member is not None and member.containers[-1:] == (container.container_id,)
 
 
 def _candidates(root: Path, path: Path) -> Iterator[Path]:
-    """The path is relative to the agent's cgroup namespace, whose root may be above or below the mount's."""
+    """Yields the directories under `root` that may be the cgroup `path`.
+
+    The path is relative to the agent's cgroup namespace, whose root may be above or below the mount's.
+    """
     names = [name for name in path.parts[1:] if name != ".."]
     yield from (root.joinpath(*names[skipped:]) for skipped in range(len(names)))
     for folder, _, _ in islice(os.walk(root), MAX_CGROUPS):

@@ -30,6 +30,8 @@ def _check_capability() -> None:
 
 
 class StressInjector(TracedInjector[StressInjection]):
+    """Makes a container short of CPU, memory or file descriptors."""
+
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = {
         "stress": CapabilityCheck(
             "StressFault: take CPU, memory or descriptors from a container", _check_capability, ALLOW_PTRACE
@@ -57,10 +59,10 @@ class StressInjector(TracedInjector[StressInjection]):
             injection.memory_percent,
             injection.descriptors,
         )
-        within = (
+        is_within_limits = (
             injection.cores <= MAX_CORES and injection.held_percent < 100 and injection.memory_percent <= 100
         )
-        if sum(map(bool, amounts)) != 1 or min(amounts) < 0 or not within:
+        if sum(map(bool, amounts)) != 1 or min(amounts) < 0 or not is_within_limits:
             raise RequestRefused(
                 f"{injection.id}: expected exactly one of cores (up to {MAX_CORES}), "
                 "heldPercent (below 100), memoryBytes, memoryPercent (up to 100) and descriptors"
@@ -75,9 +77,11 @@ class StressInjector(TracedInjector[StressInjection]):
             return "throttle", {"share": injection.held_percent / 100}
         if cores := injection.cores:
             if cpu := self._cgroups.own(container, "cpu"):
-                cgroups = {cpu, *(self._cgroups.own(container, each) for each in ("cpuacct", "cpuset"))}
-                return "cpuHogs", {"cgroups": [str(each) for each in cgroups if each], "cores": cores}
-            # The share that one busy thread loses to so many competitors on one core.
+                controllers = ("cpuacct", "cpuset")
+                cgroups = {cpu, *(self._cgroups.own(container, controller) for controller in controllers)}
+                return "cpuHogs", {"cgroups": [str(cgroup) for cgroup in cgroups if cgroup], "cores": cores}
+            # Without a CPU cgroup, take the share that one busy thread would lose to this many competitors on
+            # one core.
             return "throttle", {"share": cores / (cores + 1)}
         memory = self._cgroups.memory_limit(container, self.containers_under("memoryHog"))
         limit = memory.limit
@@ -93,7 +97,10 @@ class StressInjector(TracedInjector[StressInjection]):
         }
 
     def probe(self, injection: StressInjection, container: Container) -> None:
-        """A server with steady clients needs no new descriptor, so this gives it a connection to accept."""
+        """Connects to the container's server, so that a shortage of descriptors shows.
+
+        A server with steady clients needs no new descriptor until it has to accept a connection.
+        """
         if injection.descriptors:
             with suppress(ChaosError, OSError), self._finder.open(container) as network:
                 if network.inode not in host_namespaces() and (port := _listening_port(container.pid)):
@@ -104,9 +111,9 @@ class StressInjector(TracedInjector[StressInjection]):
 
 def _listening_port(process: int) -> int | None:
     """Returns a port on which this process, and not a sidecar, listens. Raises OSError."""
-    own = {os.readlink(link) for link in Path(f"/proc/{process}/fd").iterdir()}
+    own_sockets = {os.readlink(link) for link in Path(f"/proc/{process}/fd").iterdir()}
     for table in ("tcp", "tcp6"):
         for row in map(str.split, Path(f"/proc/{process}/net/{table}").read_text().splitlines()[1:]):
-            if row[3] == _LISTENING and f"socket:[{row[9]}]" in own:
+            if row[3] == _LISTENING and f"socket:[{row[9]}]" in own_sockets:
                 return int(row[1].partition(":")[2], 16)
     return None

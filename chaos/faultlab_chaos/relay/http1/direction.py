@@ -14,6 +14,8 @@ class Ended(Exception):
 
 
 class Direction:
+    """One direction of an HTTP/1 connection, from the `source` peer to the `sink` peer."""
+
     def __init__(self, link: Link, source: Peer, sink: Peer) -> None:
         self.source = source
         self.sink = sink
@@ -24,13 +26,16 @@ class Direction:
         self._reader: HeadReader | None = None
 
     def pass_empty_lines(self) -> None:
-        """Some programs send them between messages."""
+        """Passes on the empty lines that some programs send between messages."""
         inbox = self.source.inbox
         if inbox and inbox[0] in b"\r\n" and not self.sink.full:
             self.sink.outbox += self.source.take(len(inbox) - len(inbox.lstrip(b"\r\n")))
 
     def read_head(self) -> Head | None:
-        """Returns None while the head is incomplete."""
+        """Returns the next message head, or None while it is incomplete or the sink is full.
+
+        Raises InputEnded if the source has ended, and NotHttp for invalid bytes.
+        """
         source = self.source
         if self.sink.full:
             return None
@@ -48,11 +53,12 @@ class Direction:
         return None
 
     def release(self) -> None:
-        """Passes on what is held."""
+        """Passes on the held bytes unchanged."""
         self.sink.outbox += self.held
         self.held.clear()
 
     def release_changed(self, head: Head, headers: Headers, new_body: bytes | None) -> None:
+        """Passes on the held message with these headers, and with `new_body` if that is not None."""
         if new_body is not None:
             self.held[:] = head.with_headers(headers) + new_body
         elif headers is not head.headers:
@@ -70,7 +76,10 @@ class Direction:
                 yield
 
     def collect_body(self, body: Body) -> Generator[None, None, bytes | None]:
-        """Holds the body and returns its content, or None if it is too long or too slow."""
+        """Reads the whole body without passing it on.
+
+        Returns its content, or None if it is too long or too slow.
+        """
         source = self.source
         content = bytearray()
         deadline = self._link.now() + PATIENCE_S
@@ -90,7 +99,7 @@ class Direction:
         return bytes(content)
 
     def discard_body(self, body: Body, deadline: float = math.inf) -> Steps:
-        """Leaves the body unfinished at the deadline, or if its bytes end or become invalid."""
+        """Reads and drops the body. Stops early at the deadline, or if its bytes end or become invalid."""
         source = self.source
         self.held.clear()
         while not body.done:

@@ -52,6 +52,7 @@ class Head:
         return not self.is_http_10 and self.fields.get(b"expect", b"").lower() == b"100-continue"
 
     def with_headers(self, headers: Headers) -> bytearray:
+        """Returns the original start line, followed by these headers."""
         return self.raw[: self.raw.index(b"\n") + 1] + _header_lines(headers)
 
 
@@ -77,7 +78,10 @@ class HeadReader:
         self._start_line = b""
 
     def feed(self, data: bytes) -> int:
-        """Returns how many of the bytes belong to the head. With NotHttp, it has taken none of them."""
+        """Parses more bytes, and returns how many belong to the head.
+
+        If it raises NotHttp, it has consumed none.
+        """
         head = self.head
         overlap = bytes(head.raw[-2:]) if head.raw else b""
         end = _END_OF_HEAD.search(overlap + data)
@@ -136,6 +140,8 @@ class Body:
 
 
 class ChunkedBody(Body):
+    """A body with `Transfer-Encoding: chunked`, including its trailers."""
+
     def __init__(self) -> None:
         super().__init__(None)
         self.until_close = False
@@ -179,7 +185,10 @@ class ChunkedBody(Body):
 
 
 def body_of(head: Head) -> Body:
-    """For a message that may have a body. llhttp has rejected lengths that are invalid or in conflict."""
+    """Returns the body reader that a head's framing headers call for, given that the message may have a body.
+
+    llhttp has already rejected lengths that are invalid or in conflict.
+    """
     if codings := head.fields.get(b"transfer-encoding"):
         if codings.lower().rpartition(b",")[2].strip() == b"chunked":
             return ChunkedBody()

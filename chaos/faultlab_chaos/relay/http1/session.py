@@ -28,20 +28,26 @@ from faultlab_chaos.relay.plan import Choice, Plan, may_have_body
 from faultlab_chaos.relay.rules import Unreadable
 
 _MAX_PIPELINED: Final = 32
-"""Further requests wait."""
+"""The maximum number of unanswered requests on a connection. Further requests wait."""
 
 
 @dataclass(slots=True)
 class _Exchange:
     request: Head
+    """A request that is waiting for its response."""
     body: Body
-    """The request's."""
+    """The request's body."""
     plan: Plan | None
     ending: Choice | None = None
-    """Set if the request does not go to the server. The plan is then the request's, else the response's."""
+    """The rule that answers or resets the request instead of the server.
+
+    If it is set, `plan` is the request's plan, and otherwise the response's.
+    """
 
 
 class Http1(Session):
+    """The session of an HTTP/1 connection, which runs one generator for requests and one for responses."""
+
     def __init__(self, link: Link) -> None:
         self._link = link
         self._up = Direction(link, link.caller, link.server)
@@ -50,7 +56,7 @@ class Http1(Session):
         self._answered = 0
         self._in_request = False
         self._withholding = False
-        """A request has arrived, and the server does not know of it yet."""
+        """Whether a request has arrived that the server does not know of yet."""
         self._withheld_until = 0.0
         self._delay: RequestDelay | None = None
         """The delay of the latest delayed request."""
@@ -71,8 +77,8 @@ class Http1(Session):
             before = (self._answered, self._reading)
             next(self._requests)
             next(self._responses)
-            may_go_on = caller.inbox or caller.ended or not self._reading
-            if self._successor or not may_go_on or before == (self._answered, self._reading):
+            may_continue = caller.inbox or caller.ended or not self._reading
+            if self._successor or not may_continue or before == (self._answered, self._reading):
                 self.buffered = len(self._up.held) + len(self._down.held)
                 return self._successor
 
@@ -145,6 +151,9 @@ class Http1(Session):
                 yield
 
     def _withhold(self, exchange: _Exchange) -> Steps:
+        """Keeps a request from the server because a rule ends it, and closes the connection if it cannot be
+        reused.
+        """
         assert exchange.ending is not None
         self._withholding = False
         self._exchanges.append(exchange)
@@ -183,8 +192,11 @@ class Http1(Session):
         return all(exchange.ending for exchange in self._exchanges)
 
     def _hides_close(self) -> bool:
-        """A server closes a connection that seems idle, perhaps with a 408. If it only seems so because the
-        relay withholds messages, the caller must not notice, and the next request gets a new connection."""
+        """Returns whether to hide from the caller that the server has closed the connection.
+
+        A server closes a connection that seems idle, perhaps with a 408. If it only seems idle because the
+        relay withholds messages, the caller must not notice, and the next request gets a new connection.
+        """
         if self._link.server.broken or not self._server_keeps_alive or not self._reading:
             return False
         return self._withholding or not self._down.alarm.reached(self._withheld_until)
@@ -239,8 +251,8 @@ class Http1(Session):
             if ending := plan.ending():
                 if not ending.effects.reset:
                     yield from down.discard_body(body, link.now() + PATIENCE_S)
-                in_step = body.done and exchange.body.done and head.keeps_alive and not switches
-                self._end(exchange, plan, ending, reusable=in_step and request.keeps_alive)
+                is_synchronized = body.done and exchange.body.done and head.keeps_alive and not switches
+                self._end(exchange, plan, ending, reusable=is_synchronized and request.keeps_alive)
                 return
             new_body = yield from self._new_response_body(head, body, plan, has_body)
             headers = plan.new_headers(headers, new_body)
@@ -269,6 +281,7 @@ class Http1(Session):
         return new_body
 
     def _end(self, exchange: _Exchange, plan: Plan, ending: Choice, *, reusable: bool) -> None:
+        """Sends the rule's own response to the caller, or resets the connection. Raises Reset or Close."""
         ending.happened()
         if ending.effects.reset:
             raise Reset
@@ -294,13 +307,13 @@ class Http1(Session):
         self._upgraded = True
 
     def _is_last(self, exchange: _Exchange) -> bool:
-        """Whether the caller has sent this whole request, and nothing after it."""
+        """Returns whether the caller has sent this whole request, and nothing after it."""
         more = self._withholding or self._up.held or self._link.caller.inbox
         return len(self._exchanges) == 1 and exchange.body.done and not more
 
 
 def _reusable(request: Head) -> bool:
-    """Whether another request can follow one that the relay answers itself.
+    """Returns whether another request can follow one that the relay answers itself.
 
     After `Expect`, the caller may or may not send the body, so the next request could not be found.
     """

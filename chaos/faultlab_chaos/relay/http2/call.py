@@ -17,6 +17,8 @@ class _Abort(Exception):
 
 
 class Call:
+    """One HTTP/2 request and its response, with the faults that the rules apply to them."""
+
     def __init__(
         self,
         link: Link,
@@ -24,13 +26,15 @@ class Call:
         open_stream: Callable[["Call"], Generator[None, None, Stream | None]],
         wake: Callable[["Call"], None],
     ) -> None:
-        """`open_stream` waits for a stream to the server, and returns None if the server takes no more.
-        `wake` has the call stepped."""
+        """`open_stream` waits for a stream to the server, and returns None if the server accepts no more.
+
+        `wake` schedules the call's next step.
+        """
         self.caller = caller
         self.server: Stream | None = None
         self.answers_itself = False
         self.has_fault = False
-        """A rule chose the request or its response."""
+        """Whether a rule chose the request or its response."""
         self.delay: RequestDelay | None = None
         self.blocked: list[Stream] = []
         """The streams on which the last step could not send everything."""
@@ -52,7 +56,7 @@ class Call:
         self._tasks.append(self._carry_response(server, None))
 
     def step(self) -> bool:
-        """Returns whether the call is over."""
+        """Advances the request and the response as far as possible. Returns whether the call is over."""
         self.blocked.clear()
         try:
             # The request's task appends the response's, which then runs in this step too.
@@ -63,7 +67,10 @@ class Call:
         return not self._tasks or (self.delay is not None and self.delay.is_cancellation_due())
 
     def close(self, code: int = Code.CANCEL) -> None:
-        """Resets the server's stream if it is still open."""
+        """Cancels the call's timers and closes its streams.
+
+        Resets the server's stream if it is still open.
+        """
         for alarm in self._alarms:
             alarm.cancel()
         self._alarms.clear()
@@ -138,10 +145,10 @@ class Call:
             yield from self._send(self.caller, head, new_body)
 
     def _spoil_grpc_response(self, server: Stream, plan: Plan) -> Steps:
-        """Only a message or the trailers show that a gRPC server has acted.
+        """Applies the plan to a gRPC response, once a message or the trailers show that the server has acted.
 
-        The headers wait for that, since clients retry only calls without any. They do not wait long, since a
-        client of a stream may need them before it sends.
+        The headers wait for that, since clients retry only calls without any headers. They do not wait long,
+        since the client of a stream may need them before it sends.
         """
         alarm, deadline = self._alarm(), self._link.now() + PATIENCE_S
         head_sent = False
@@ -178,7 +185,7 @@ class Call:
     def _change(
         self, source: Stream, plan: Plan, *, has_body: bool
     ) -> Generator[None, None, tuple[Headers, bytes | None]]:
-        """Returns the head to send, and the new body if there is one."""
+        """Applies the plan's changes to a message. Returns the head to send, and the new body or None."""
         head = source.head or []
         old_body = new_body = None
         change = plan.body_change(possible=has_body)
@@ -195,7 +202,7 @@ class Call:
         return _for_http2(plan.new_headers(head, new_body)), new_body
 
     def _let_finish(self, server: Stream) -> Steps:
-        """Gives the server a moment to finish the response that the caller will not get."""
+        """Gives the server a short time to finish the response that the caller will not get."""
         server.discard()
         alarm, deadline = self._alarm(), self._link.now() + PATIENCE_S
         while server.receiving and not alarm.reached(deadline):
@@ -244,5 +251,8 @@ def _discard(stream: Stream) -> Steps:
 
 
 def _for_http2(headers: Headers) -> Headers:
-    """Names must be in lower case. Those that are keep their tuple, whose type says if it may be indexed."""
+    """Returns the headers with lower-case names, as HTTP/2 requires.
+
+    A header that is already in lower case keeps its tuple, whose type says whether it may be indexed.
+    """
     return [header if header[0].islower() else (header[0].lower(), header[1]) for header in headers]

@@ -1,4 +1,6 @@
-"""Header blocks (HPACK, RFC 7541). They would otherwise take half of the relay's time for a gRPC call."""
+"""Fast paths for header blocks (HPACK, RFC 7541), which would otherwise take half of a gRPC call's relay
+time.
+"""
 
 from typing import Final, cast
 
@@ -20,12 +22,12 @@ _MAX_REMEMBERED: Final = 32
 
 def encode(headers: Headers) -> bytes:
     """Writes each header out in full, which needs no table."""
-    parts: list[bytes] = []
+    pieces: list[bytes] = []
     for header in headers:
         name, value = header
         kind = _NEVER_INDEXED if isinstance(header, hpack.NeverIndexedHeaderTuple) else _LITERAL
-        parts += (kind, _length_of(name), name, _length_of(value), value)
-    return b"".join(parts)
+        pieces += (kind, _length_of(name), name, _length_of(value), value)
+    return b"".join(pieces)
 
 
 def _length_of(text: bytes) -> bytes:
@@ -33,7 +35,9 @@ def _length_of(text: bytes) -> bytes:
 
 
 class Decoder:
-    """A block that only refers to the table means the same until another block changes the table."""
+    """An HPACK decoder that caches blocks which only refer to the table, until another block changes the
+    table.
+    """
 
     def __init__(self) -> None:
         self._decoder = hpack.Decoder(MAX_HEAD)
@@ -42,7 +46,7 @@ class Decoder:
         self._remembered: dict[bytes, Headers] = {}
 
     def decode(self, block: bytes) -> Headers:
-        """Raises hpack's errors. The result is shared, and must not be changed."""
+        """Returns a block's headers, as a shared list that must not be changed. Raises hpack's errors."""
         headers = self._remembered.get(block)
         if headers is None:
             headers = cast(Headers, self._decoder.decode(block, raw=True))

@@ -1,7 +1,7 @@
 """One HTTP/2 connection, to the caller or to the server: frames, header compression and flow control.
 
-hyperframe parses the frames and hpack the headers. The peers judge what a message says; a leg checks only
-what it needs to stay in step with its peer, and within its bounds.
+hyperframe parses the frames and hpack the headers. It is left to the peers to validate a message's content. A
+leg checks only what it needs to stay synchronized with its peer, and within its own limits.
 """
 
 import struct
@@ -32,7 +32,7 @@ FRAME_HEADER: Final = 9
 MAX_STREAM_ID: Final = 2**31 - 1
 STREAM_WINDOW: Final = 256 * 1024
 _CONNECTION_WINDOW: Final = 32 * 1024 * 1024
-"""Large, so that the streams that are delayed do not hold up the others."""
+"""The connection's flow-control window. It is large, so that delayed streams do not block the others."""
 _DEFAULT_WINDOW: Final = 65_535
 _MAX_WINDOW: Final = 2**31 - 1
 _MAX_FRAME: Final = 16_384
@@ -56,20 +56,20 @@ class Code(IntEnum):
 
 
 class Violation(Exception):
-    """A peer broke the protocol. With ENHANCE_YOUR_CALM, it exceeded a bound of the relay."""
+    """A peer broke the protocol. With ENHANCE_YOUR_CALM, it exceeded a limit of the relay."""
 
     def __init__(self, code: Code) -> None:
         self.code = code
 
 
 def starts_with_settings(data: bytes) -> bool:
-    """Whether the bytes can be the beginning of a server's first frame."""
+    """Returns whether the bytes can be the beginning of a server's first frame, which is SETTINGS."""
     expected = b"\0" + data[1:3] + b"\x04\0\0\0\0\0"
     return expected.startswith(data[:FRAME_HEADER])
 
 
 class Stream:
-    """What has arrived on a stream and is not passed on yet, and how much may be sent on it."""
+    """One HTTP/2 stream of a leg: what has arrived and is not passed on yet, and how much may be sent."""
 
     def __init__(self, leg: "Leg", number: int) -> None:
         self.leg = leg
@@ -81,9 +81,12 @@ class Stream:
         self.reset_code: int | None = None
         """Set once either side has reset the stream."""
         self.finished = False
-        """The relay has sent its END_STREAM."""
+        """Whether the relay has sent its END_STREAM."""
         self.abandoned = False
-        """The peer has cancelled the stream, but its call goes on. Whatever is sent on it is discarded."""
+        """Whether the peer has cancelled the stream while its call continues.
+
+        Anything sent on it is discarded.
+        """
         self.window = leg.initial_window
         self._discarding = False
         self._owed = 0
@@ -140,7 +143,7 @@ class Stream:
         self.leg.buffered -= self._header_bytes
 
     def reset(self, code: int) -> None:
-        """Does nothing to a stream that is closed."""
+        """Resets the stream with this error code, unless it is closed or abandoned."""
         if not self.closed and not self.abandoned:
             self.reset_code = code
             self.leg.send_reset(self.number, code)
@@ -151,7 +154,10 @@ class Stream:
         self.finished = end
 
     def send_data(self, data: bytearray, *, end: bool) -> int:
-        """Returns how many bytes flow control allowed. `end` applies only if that is all of them."""
+        """Sends as much as flow control allows, and returns the byte count.
+
+        `end` applies only if all was sent.
+        """
         if self.abandoned:
             self.finished = end
             return len(data)
@@ -172,10 +178,12 @@ class Stream:
 
 
 class Leg:
+    """The relay's side of one HTTP/2 connection, to the caller or to the server."""
+
     def __init__(self, peer: Peer) -> None:
         self.peer = peer
         self.buffered = 0
-        """The bytes that its streams hold."""
+        """The number of bytes that the leg's streams have buffered."""
         self.start_connection()
 
     def start_connection(self, leftover_bytes: int = 0) -> None:
@@ -199,6 +207,7 @@ class Leg:
         self._block = bytearray()
 
     def greet(self, settings: dict[int, int]) -> None:
+        """Sends the initial SETTINGS and window, followed by the frames that were waiting for them."""
         waiting, self.output = self.output, self.peer.outbox
         self.greeted = True
         self.send(SettingsFrame(0, {**settings, SettingsFrame.INITIAL_WINDOW_SIZE: STREAM_WINDOW}))
@@ -206,7 +215,7 @@ class Leg:
         self.output += waiting
 
     def frames(self) -> Iterator[tuple[Frame, Headers]]:
-        """Takes the whole frames from the inbox. A HEADERS frame comes with all of its headers."""
+        """Consumes and yields the inbox's complete frames. A HEADERS frame comes with all of its headers."""
         inbox = memoryview(self.peer.inbox)
         position = 0
         try:
@@ -243,6 +252,7 @@ class Leg:
             stream.receive(frame.data, padding)
 
     def credit(self, count: int) -> None:
+        """Returns `count` bytes of connection window to the peer, in batches."""
         self._owed += count
         if self._owed >= STREAM_WINDOW:
             self.send(WindowUpdateFrame(0, self._owed))
@@ -279,11 +289,18 @@ class Leg:
         self.write_frame(kind, flags | _END_HEADERS, number, block)
 
     def write_frame(self, kind: int, flags: int, number: int, payload: bytes | bytearray) -> None:
-        """Much cheaper than `send`, for the frames that every call has."""
+        """Writes a frame without building a `Frame`.
+
+        Much cheaper than `send`, for the frames that every call has.
+        """
         self.output += _pack_frame_header(len(payload) << 8 | kind, flags, number)
         self.output += payload
 
     def _add_to_block(self, frame: Frame) -> tuple[Frame, Headers] | None:
+        """Adds a frame to the current header block.
+
+        Once that is complete, returns its first frame and its headers.
+        """
         first = self._unfinished
         if first is None and isinstance(frame, HeadersFrame):
             first = self._unfinished = frame

@@ -41,7 +41,10 @@ MAX_CANCELLED_CALLS: Final = 1024
 MAX_CANCELLED_BYTES: Final = 8 * 1024 * 1024
 """A delayed call is dropped at its cancellation if the connection already holds this much."""
 _MAX_PENDING_PINGS: Final = 256
-"""The relay answers further pings itself."""
+"""The maximum number of forwarded pings without an acknowledgement.
+
+The relay answers further pings itself.
+"""
 _MIN_IDLE_TIMEOUT_S: Final = 0.1
 """A server that closes a new connection sooner is shutting down, and the relay does not reconnect again."""
 _IDLE_CODES: Final = (Code.NO_ERROR, Code.INTERNAL_ERROR)
@@ -57,6 +60,8 @@ _MIRRORED: Final = (
 
 
 class Http2(Session):
+    """The session of an HTTP/2 connection, which joins the caller's leg and the server's leg."""
+
     def __init__(self, link: Link, *, upgraded: bool = False) -> None:
         self._link = link
         self._caller = Leg(link.caller)
@@ -70,7 +75,7 @@ class Http2(Session):
         self._cancelled: dict[Call, int] = {}
         """Delayed calls whose cancellation the server has yet to get, with its error code."""
         self._caller_busy_until = 0.0
-        """Until then the caller counts as busy, because a call with a fault has just ended."""
+        """The time until which the caller counts as busy, because a call with a fault has just ended."""
         self._reconnecting = False
         self._next_reconnect_at = 0.0
         self._awaits_preface = True
@@ -79,7 +84,7 @@ class Http2(Session):
         self._next_number = 1
         self._server_takes_more = True
         self._announced_last: int | None = None
-        """The last stream of the GOAWAY that the caller was sent."""
+        """The last stream id in the GOAWAY that the relay sent to the caller, or None if it sent none."""
         self._generation = link.rules.generation
         self._greet_server()
         if upgraded:
@@ -149,7 +154,7 @@ class Http2(Session):
                 self._cancel(call, Code.CANCEL)
 
     def _fault_keeps_server_idle(self) -> bool:
-        """Whether the server has no open stream only because the relay delays or answers calls."""
+        """Returns whether the server has no open stream only because the relay delays or answers calls."""
         for call in self._calls[self._server].values():
             if not self._stream_of(call, self._server).closed:
                 return False
@@ -180,6 +185,9 @@ class Http2(Session):
         self._caller.pending_pings.clear()
 
     def _pass_on_ends(self) -> None:
+        """Passes the end of one peer's connection on to the other, once no complete response is left to
+        deliver.
+        """
         caller, server = self._link.caller, self._link.server
         calls = self._calls[self._caller].values()
         if caller.ended and not self._cancelled:
@@ -316,8 +324,11 @@ class Http2(Session):
             self._caller.send(SettingsFrame(0, settings))
 
     def _on_server_going_away(self, frame: GoAwayFrame) -> None:
-        """The two legs number their streams differently, so those that the server leaves out are refused one
-        by one. That tells the caller the same: it may safely send them again."""
+        """Passes the server's GOAWAY on to the caller.
+
+        The two legs number their streams differently, so each call that the server did not process is refused
+        separately. That tells the caller the same thing: it may safely send the call again.
+        """
         if frame.last_stream_id == MAX_STREAM_ID:
             self._go_away(MAX_STREAM_ID, frame.error_code, frame.additional_data)
             return
@@ -370,7 +381,10 @@ class Http2(Session):
         return call
 
     def _server_has_room(self) -> bool:
-        """The caller cannot keep to the server's limit alone, because it does not count cancelled calls."""
+        """Returns whether another stream to the server may be opened now.
+
+        The caller alone cannot keep to the server's limit, because it does not count cancelled calls.
+        """
         if self._reconnecting:
             return False
         return not self._cancelled or len(self._calls[self._server]) < self._server.max_streams
@@ -412,4 +426,5 @@ class Http2(Session):
 
 
 def _is_interim(headers: Headers) -> bool:
+    """Returns whether the headers are an interim (1xx) response."""
     return bool(headers) and headers[0][0] == b":status" and headers[0][1].startswith(b"1")

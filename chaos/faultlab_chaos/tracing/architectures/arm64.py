@@ -56,10 +56,13 @@ class Arm64(Architecture):
     far_jump = struct.pack("<2I", 0x58000050, 0xD61F0200)  # ldr x16, .+8; br x16
 
     def in_system_call(self, thread: Thread) -> bool:
-        """By the code: the kernel has forgotten an interrupted call, and may have stepped back to it."""
-        at = thread.registers()[_PC]
+        """Checks the instructions around the program counter for `svc`.
+
+        The kernel has forgotten an interrupted call, and may have stepped back to its instruction.
+        """
+        pc = thread.registers()[_PC]
         with suppress(OSError):
-            return _SVC in struct.unpack("<2I", thread.read(at - 4, 8))
+            return _SVC in struct.unpack("<2I", thread.read(pc - 4, 8))
         return False
 
     def fail_call(self, thread: Thread, error: int) -> None:
@@ -77,9 +80,11 @@ class Arm64(Architecture):
     def calling(
         self, thread: Thread, mask: int, scratch: int, number: int, arguments: Sequence[int]
     ) -> tuple[bytes, list[int]]:
-        """No far jump leaves all registers alone, so the recovery returns as a signal handler does.
+        """Builds a recovery that returns as a signal handler does, because no far jump preserves all
+        registers.
 
-        The result is a `struct rt_sigframe` from `uc_stack` on, with the code in the padding after the mask.
+        The code is a `struct rt_sigframe` from `uc_stack` on, with the instructions in the padding after the
+        mask.
         """
         registers, floats = thread.registers(), thread.read_set(_FLOATS, _FLOATS_BYTES)
         stack = b"\xff" * 24  # Invalid, so the signal stack stays as it is; and a mask of all signals.
@@ -116,7 +121,7 @@ class Arm64(Architecture):
         return site + 4 * ((word & 0x1FFFFFF) - (word & 0x2000000)) if word >> 26 == 0b101 else None
 
     def hook(self, image: bytes, function: int) -> Hook:
-        """A landing pad for indirect calls stays. The trampoline undoes a return address's signing."""
+        """Places the jump after a landing pad or a `paciasp`, whose signing the trampoline undoes."""
         first = _word(image, function)
         if first == _PACIBSP:
             raise KernelRefused("the vDSO signs return addresses with key B")
@@ -135,8 +140,11 @@ class Arm64(Architecture):
 
 
 def _skip(thread: Thread, registers: list[int]) -> None:
-    """x0 is both the first argument and the result, and no one step sets it together with the call's number.
-    So the call first becomes one that does not exist: if the tracer dies here, it fails with ENOSYS."""
+    """Skips the system call that is being entered, and sets `registers`.
+
+    x0 is both the first argument and the result, and no single step sets it together with the call's number.
+    So the call first becomes one that does not exist: if the tracer dies here, it fails with ENOSYS.
+    """
     thread.write_set(_SYSTEM_CALL, struct.pack("<i", _NO_SUCH_CALL))
     thread.set_registers(registers)
     thread.write_set(_SYSTEM_CALL, struct.pack("<i", _SKIP))
@@ -155,5 +163,5 @@ def _mov(register: int, value: int) -> int:
 
 
 def _adr(register: int, distance: int) -> int:
-    """Loads the address that is a multiple of four bytes away from this instruction."""
+    """Encodes an `adr` that loads the address `distance` bytes (a multiple of four) from the instruction."""
     return 0x10000000 | (distance >> 2 & 0x7FFFF) << 5 | register

@@ -16,36 +16,39 @@ class Thread(Protocol):
 
 
 class Hook(NamedTuple):
-    """Where a function of the vDSO is diverted."""
+    """The location at which a vDSO function is diverted."""
 
     site: int
     """The offset of the jump in the vDSO."""
     lead: int = 0
-    """How many bytes before its entry in the trampoline the jump lands."""
+    """How many bytes before the function's entry in the trampoline the jump lands."""
 
 
 class Architecture(ABC):
-    """Offsets in a vDSO's `image` may lie outside it. An unknown vDSO raises KernelRefused."""
+    """The system calls, registers and jump instructions of one processor architecture.
+
+    Offsets are relative to a vDSO's `image`, and may lie outside it. An unknown vDSO raises KernelRefused.
+    """
 
     name: str
     audit: int
-    """Marks its system calls in PTRACE_GET_SYSCALL_INFO."""
+    """The AUDIT_ARCH value that marks this architecture's system calls in PTRACE_GET_SYSCALL_INFO."""
     calls: Mapping[str, int]
-    """The numbers of system calls. A call that it does not have is left out."""
+    """The numbers of system calls by name. A call that the architecture lacks is left out."""
     register_count: int
     result: int
     """The index of the register in which a system call returns."""
     hides_registers = False
     """Whether some registers cannot be read or written while a thread is stopped at a system call."""
     scratch_bytes: int
-    """The most that `calling` needs."""
+    """The maximum size of the code that `prepare_call` returns."""
 
     vdso_prefix: str
     vdso_clocks: tuple[str, ...]
     """The vDSO's functions that tell the time, without their prefix."""
     jump_bytes: int
     reach: int
-    """How far `jump` goes, in bytes."""
+    """The maximum distance of `jump`, in bytes."""
     address_bits: int
     far_jump: bytes
     """Code for the start of a function that jumps to the address in the eight bytes after it."""
@@ -55,8 +58,10 @@ class Architecture(ABC):
 
     @abstractmethod
     def fail_call(self, thread: Thread, error: int) -> None:
-        """Skips the system call that is being entered. If the tracer dies meanwhile, the call is either made
-        as it was meant, or fails."""
+        """Skips the system call that is being entered, so that it fails with `error`.
+
+        If the tracer dies meanwhile, the call is either made as intended, or fails.
+        """
 
     @abstractmethod
     def postpone_call(self, thread: Thread) -> list[int]:
@@ -66,9 +71,10 @@ class Architecture(ABC):
     def calling(
         self, thread: Thread, mask: int, scratch: int, number: int, arguments: Sequence[int]
     ) -> tuple[bytes, list[int]]:
-        """Returns code for the address `scratch`, and registers with which it makes a system call.
+        """Returns code for the address `scratch`, and the registers with which that code makes a system call.
 
-        If the tracer dies, the code goes on: it restores the present registers and the signal mask `mask`.
+        If the tracer dies, the code keeps running and restores the present registers and the signal mask
+        `mask`.
         """
 
     def lost_in_calls(self, _thread: Thread) -> dict[int, bytes]:
@@ -76,13 +82,15 @@ class Architecture(ABC):
         return {}
 
     @abstractmethod
-    def jump(self, source: int, target: int) -> bytes: ...
+    def jump(self, source: int, target: int) -> bytes:
+        """Encodes a relative jump from the offset `source` to the offset `target`."""
 
     @abstractmethod
     def jump_target(self, image: bytes, site: int) -> int | None:
-        """Reverses `jump`; None for any other instruction."""
+        """Returns the target of the jump at offset `site`, or None if another instruction is there."""
 
     def hook(self, _image: bytes, function: int) -> Hook:
+        """Returns where to place the jump that diverts the function at this offset."""
         return Hook(function)
 
     @abstractmethod

@@ -41,7 +41,7 @@ _MOVABLE = (
     *(bytes([register]) for register in range(0x50, 0x58)),  # push
     *(bytes([0x41, register]) for register in range(0x50, 0x58)),
 )
-"""Instructions that do the same elsewhere, with which compilers begin a function."""
+"""The position-independent instructions with which compilers begin a function."""
 
 
 class X86_64(Architecture):
@@ -85,6 +85,7 @@ class X86_64(Architecture):
         return code, registers
 
     def _recovery(self, saved: list[int], mask_address: int) -> bytes:
+        """Returns code that restores the signal mask and the `saved` registers, and resumes the thread."""
         resumed = list(saved)
         if saved[_ORIG_RAX] >= 0 and saved[_RAX] in (*_RESTART_ERRORS, _RESTART_BLOCK):
             resumed[_RAX] = _CALLS["restart_syscall"] if saved[_RAX] == _RESTART_BLOCK else saved[_ORIG_RAX]
@@ -102,15 +103,15 @@ class X86_64(Architecture):
         return site + self.jump_bytes + int(distance) if opcode == b"\xe9" else None
 
     def original(self, image: bytes, function: int, at: int) -> bytes:
-        begins, moved = image[function : function + 32], 0
+        prologue, moved = image[function : function + 32], 0
         while moved < self.jump_bytes:
-            instruction = next((each for each in _MOVABLE if begins.startswith(each, moved)), None)
+            instruction = next((movable for movable in _MOVABLE if prologue.startswith(movable, moved)), None)
             if instruction is None:
                 raise KernelRefused(
-                    f"the vDSO's clock_gettime begins with unknown instructions: {begins.hex()}"
+                    f"the vDSO's clock_gettime begins with unknown instructions: {prologue.hex()}"
                 )
             moved += len(instruction)
-        return begins[:moved] + self.jump(at + moved, function + moved)
+        return prologue[:moved] + self.jump(at + moved, function + moved)
 
 
 def _load(values: dict[int, int]) -> bytes:

@@ -14,13 +14,13 @@ class Effect:
     """One fault in one container. It must not change anything that would keep acting without the worker."""
 
     problem = ""
-    """Why it is not proven to act; empty once a measurement shows that it does."""
+    """Why the effect is not proven to work. Empty once a measurement shows that it does."""
     holding = False
-    """Keeps all threads stopped. May change in `begin`, `wake` and `on_exec`."""
+    """Whether all threads must be kept stopped. May change in `begin`, `wake` and `on_exec`."""
     awaits_stop = False
-    """The agent's request is answered only when every thread has stopped."""
+    """Whether the agent's request is answered only once every thread has stopped."""
     hides_exit = False
-    """Outlasts the container, and keeps its exit from the runtime for that long."""
+    """Whether the effect outlasts the container, and hides its exit from the runtime meanwhile."""
     wake_at = math.inf
     """When to call `wake`, on the monotonic clock. May change in `begin` and `wake`."""
     intercepts: frozenset[int] = frozenset()
@@ -37,34 +37,38 @@ class Effect:
         self.damage: list[dict[str, object]] = []
         """Lasting changes to files since the last report: see `wire.Damage`."""
         self.unfollowed: list[dict[str, str]] = []
-        """Files that it has had to leave alone since the last report: see `wire.UnfollowedFile`."""
+        """The files that the effect has had to leave alone since the last report: see `wire.UnfollowedFile`.
+        """
 
     def begin(self) -> None:
-        """Called at once, or at the trigger's moment. Raises Refused or OSError."""
+        """Starts the effect, at once or at the trigger's failpoint. Raises EffectRefused or OSError."""
 
     def wake(self, now: float) -> None:
-        """Called at `wake_at`."""
+        """Does the effect's periodic work. Called at `wake_at`."""
 
     def selects(self, call: Call) -> bool:
-        """Whether the effect applies to a call that is being entered. Raises OSError."""
+        """Returns whether the effect applies to a call that is being entered. Raises OSError."""
         return call.number in self.intercepts
 
     def before_call(self, call: Call) -> None:
-        """A selected call is about to be executed."""
+        """Called just before a selected call is executed."""
 
     def after_call(self, call: Call, result: int, /) -> None:
-        """The kernel returns `result` for a selected call; an errno is negative."""
+        """Called when a selected call returns `result`, which is a negative errno on failure."""
 
     def on_exec(self) -> None:
-        """One of the container's processes is about to run another program. Raises OSError."""
+        """Called when one of the container's processes is about to run another program. Raises OSError."""
 
     def on_exit(self, exit_code: int) -> None:
-        """The container has ended, and the runtime does not know yet. A signal's code is negative."""
+        """Called when the container has ended, before the runtime knows.
+
+        A signal gives a negative `exit_code`.
+        """
 
     def end(self) -> None:
-        """Takes the last measurements and frees what the effect holds."""
+        """Takes the last measurements and frees the effect's resources."""
 
 
 def printable(path: str) -> str:
-    """Makes a file's name, which may be any bytes, fit for a report."""
+    """Returns a path, which may contain any bytes, as at most 255 printable characters for a report."""
     return "".join(character if character.isprintable() else "?" for character in path)[-255:]

@@ -21,10 +21,14 @@ _MAX_DRAWS = 100
 
 
 class FlipBits(Effect):
+    """Flips random bits in the files under `path`, once or every `every_s` seconds."""
+
     def __init__(
         self, process: int, *, path: str, volumes: list[str], bits: int, every_s: float, seed: int, done: int
     ) -> None:
-        """`done`: how many bits this fault has flipped in the pod before, through another worker."""
+        """`done` is the number of bits that this fault has already flipped in the pod, through another
+        worker.
+        """
         super().__init__(process)
         self._path, self._volumes, self._bits, self._every_s = path, volumes, bits, every_s
         self._random = Random(seed + done)
@@ -40,11 +44,11 @@ class FlipBits(Effect):
     def wake(self, now: float) -> None:
         with ExitStack() as stack:
             files = list(islice(self._open_files(stack), MAX_FILES))
-            left = self._bits
-            while files and left:
+            bits_left = self._bits
+            while files and bits_left:
                 file = self._random.choice(files)
                 if self._flip(*file):
-                    left -= 1
+                    bits_left -= 1
                 else:
                     files.remove(file)
         self._schedule(now)
@@ -53,7 +57,10 @@ class FlipBits(Effect):
         self.wake_at = now + (RETRY_S if self.problem else self._every_s or float("inf"))
 
     def _flip(self, path: str, file: int) -> bool:
-        """Flips one bit in a sector that has data: logs are often preallocated, and mostly zeros."""
+        """Flips one bit of an open file, and returns whether that succeeded.
+
+        It picks a sector that has data, because logs are often preallocated and mostly zeros.
+        """
         with suppress(OSError):
             limit = os.fstat(file).st_size
             for _ in range(_MAX_DRAWS):

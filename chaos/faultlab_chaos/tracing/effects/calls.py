@@ -5,6 +5,7 @@ import fcntl
 import time
 from contextlib import suppress
 from fnmatch import fnmatchcase
+from itertools import chain
 from random import Random
 
 from faultlab_chaos.tracing import syscalls
@@ -13,11 +14,13 @@ from faultlab_chaos.tracing.syscalls import Call
 
 _CALLS = {"read": syscalls.READS, "write": syscalls.WRITES | syscalls.OTHER_WRITES, "fsync": syscalls.SYNCS}
 _STALL_S = 0.25
-"""A longer delay is proven by a thread that is held in the call, since the fault may end before the call."""
+"""A delay longer than this counts as proven as soon as a thread is stopped in the call, because the fault may
+end before the call does.
+"""
 
 
 def matches(path: str, pattern: str) -> bool:
-    """Whether the pattern names this file or a directory above it."""
+    """Returns whether the shell-style pattern names this file or a directory above it."""
     return bool(path) and (fnmatchcase(path, pattern) or fnmatchcase(path, pattern.rstrip("/") + "/*"))
 
 
@@ -39,7 +42,7 @@ class FileCalls(Effect):
         self.delay_s, self.error = delay_s, error
         self.problem = f"no {' or '.join(calls)} under {path} has been affected yet"
         self._path, self._share, self._random = path, share, Random(seed)
-        self._named = frozenset(number for name in calls for number in _CALLS[name])
+        self._named = frozenset(chain.from_iterable(_CALLS[name] for name in calls))
         self.intercepts = self._named | syscalls.WRITES if "fsync" in calls else self._named
         self._credit, self._threshold = 0.0, self._random.random()
 
@@ -47,7 +50,7 @@ class FileCalls(Effect):
         if not matches(call.path, self._path) or not (call.number in self._named or call.syncs):
             return False
         self.counters["calls"] += 1
-        # One call at a random place in each run of 1/share calls: the share is exact even over few calls.
+        # One call at a random position in each run of 1/share calls: the share is exact even over few calls.
         self._credit += self._share
         if self._credit <= self._threshold:
             return False
@@ -75,7 +78,7 @@ class WatchCalls(Effect):
     A synchronous write counts as both.
     """
 
-    intercepts = frozenset(number for numbers in _CALLS.values() for number in numbers)
+    intercepts = frozenset(chain.from_iterable(_CALLS.values()))
 
     def __init__(self, process: int, path: str) -> None:
         super().__init__(process)

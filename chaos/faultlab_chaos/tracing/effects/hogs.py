@@ -23,6 +23,8 @@ _SLICE_S = 0.02
 
 
 class _Hogs(Effect):
+    """The base of effects that start resource-hogging child processes in the container's cgroups."""
+
     def __init__(self, process: int, cgroups: list[str]) -> None:
         super().__init__(process)
         self._cgroups = cgroups
@@ -51,12 +53,15 @@ class _Hogs(Effect):
         raise NotImplementedError
 
     def _spawn(self, work: Callable[[], None]) -> None:
-        """The child does nothing until it is in the cgroups. Raises OSError."""
+        """Forks a child that runs `work` once it has been moved into the cgroups.
+
+        Raises EffectRefused or OSError.
+        """
         self._sampled_at = time.monotonic()
-        wait, go = os.pipe()
+        start_reader, start_writer = os.pipe()
         worker, hog = os.getpid(), os.fork()
         if not hog:
-            _run_child(worker, wait, work)
+            _run_child(worker, start_reader, work)
         self._hogs[hog] = pidfd_open(hog)
         with suppress(OSError):  # Only `nsdelegate` demands it, and the write then reports the failure.
             enter_node_cgroup_namespace()
@@ -65,18 +70,20 @@ class _Hogs(Effect):
                 _write(f"{cgroup}/cgroup.procs", str(hog))
             with suppress(OSError), open(f"/proc/{self.process}/oom_score_adj", encoding="ascii") as score:
                 _write(f"/proc/{hog}/oom_score_adj", score.read())
-            os.write(go, b"!")
+            os.write(start_writer, b"!")
         except OSError as error:
             self.end()
             self.wake_at = math.inf
             raise Refused(f"cannot add a process to the container's cgroup: {error.strerror}") from error
         finally:
-            os.close(wait)
-            os.close(go)
+            os.close(start_reader)
+            os.close(start_writer)
         self.wake_at = time.monotonic() + FIRST_SAMPLE_S
 
 
 class CpuHogs(_Hogs):
+    """Runs busy loops that compete with the container for `cores` CPUs."""
+
     problem = "the competing processes have not had any CPU time yet"
 
     def __init__(self, process: int, cgroups: list[str], cores: float) -> None:
@@ -102,12 +109,14 @@ class CpuHogs(_Hogs):
 
 
 class MemoryHog(_Hogs):
+    """Occupies `size` bytes under the container's memory limit, and counts the resulting OOM kills."""
+
     problem = "the memory has not been allocated yet"
 
     def __init__(
         self, process: int, cgroups: list[str], size: int, limit: int, events: str, pod_events: str
     ) -> None:
-        """`events` and `pod_events`: the files that count `oom_kill` for the container and for its pod."""
+        """`events` and `pod_events` are the files that count `oom_kill` for the container and for its pod."""
         super().__init__(process, cgroups)
         self._size, self._limit = size, limit
         self._oom_kills = OomKills(events, pod_events)
@@ -145,6 +154,7 @@ def _write(path: str, text: str) -> None:
 
 
 def _run_child(worker: int, wait: int, work: Callable[[], None]) -> None:
+    """Runs `work` in a forked hog once the worker signals the start. The hog dies with the worker."""
     try:
         ctypes.CDLL(None).prctl(_SET_PARENT_DEATH_SIGNAL, signal.SIGKILL)
         os.dup2(wait, 0)
@@ -156,6 +166,7 @@ def _run_child(worker: int, wait: int, work: Callable[[], None]) -> None:
 
 
 def _burn(share: float) -> None:
+    """Uses this share of one CPU, forever."""
     began = time.monotonic()
     while True:
         ahead_s = time.process_time() / share - (time.monotonic() - began)

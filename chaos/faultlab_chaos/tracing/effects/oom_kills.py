@@ -11,7 +11,9 @@ from contextlib import suppress
 
 class OomKills:
     def __init__(self, events: str, pod_events: str) -> None:
-        """Both are files that count `oom_kill`: in the container's cgroup, and in the pod's."""
+        """`events` and `pod_events` are the files that count `oom_kill` in the container's and the pod's
+        cgroup.
+        """
         self._events, self._pod_events = events, pod_events
         self._in_pod = _read(pod_events)
         self._in_container = self._before = _read(events) or 0
@@ -29,7 +31,7 @@ class OomKills:
 
 
 def _read(file: str) -> int | None:
-    """Returns None if the cgroup is gone."""
+    """Returns the `oom_kill` count in a cgroup's events file, or None if the cgroup is gone."""
     with suppress(OSError), open(file, encoding="ascii") as lines:
         return sum(int(line.split()[1]) for line in lines if line.startswith("oom_kill "))
     return None

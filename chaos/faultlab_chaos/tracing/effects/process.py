@@ -31,7 +31,10 @@ class PauseAtStart(Effect):
         self.holding = not awaits_exec(self.process)
 
     def end(self) -> None:
-        """A PID 1 that has no handler yet would lose the request to stop that came during the pause."""
+        """Kills the process if a request to stop came during the pause and it has no handler for that signal.
+
+        A PID 1 without a handler would ignore the request.
+        """
         status = status_of(self.process)
         if status and int(status["ShdPnd"], 16) & ~int(status["SigCgt"], 16) & _STOP_SIGNALS:
             with suppress(ProcessLookupError):
@@ -49,13 +52,14 @@ class Kill(Effect):
 
 
 class Throttle(Effect):
-    """Holds the threads for a share of each period, like a CPU quota that is used up.
+    """Stops the threads for a share of each period, like a CPU quota that is used up.
 
-    The oldest of several holds the threads for all; each takes its share of what the others leave.
+    If there are several throttles, the oldest stops the threads for all of them. Each takes its share of the
+    time that the others leave.
     """
 
     _active: ClassVar[list["Throttle"]] = []
-    """A worker serves one container, so these are all on the same one."""
+    """The active throttles. A worker serves one container, so they all act on the same container."""
 
     problem = "its threads have not been seen stopped yet"
 
@@ -72,9 +76,9 @@ class Throttle(Effect):
             self._lead()
 
     def end(self) -> None:
-        led = self._active[0] is self
+        was_leader = self._active[0] is self
         self._active.remove(self)
-        if led and self._active:
+        if was_leader and self._active:
             self._active[0]._lead()
 
     def wake(self, now: float) -> None:
@@ -85,11 +89,11 @@ class Throttle(Effect):
             self.holding, self.wake_at = False, now + (1 - self._total_share) * PERIOD_S
             return
         period_s, used_s = now - self._period_began, self._meter.read_s()
-        for each in self._active if self._seen_stopped else ():
-            each.problem = ""
-            each.counters["seconds"] += period_s
-            each.counters["heldSeconds"] += self._held_s
-            each.counters["cpuSeconds"] += used_s
+        for throttle in self._active if self._seen_stopped else ():
+            throttle.problem = ""
+            throttle.counters["seconds"] += period_s
+            throttle.counters["heldSeconds"] += self._held_s
+            throttle.counters["cpuSeconds"] += used_s
         # The worker may wake late; the next periods make up for that.
         owed_s = self._owed_s + self._total_share * period_s - self._held_s
         self._owed_s = max(-PERIOD_S, min(PERIOD_S / 4, owed_s))
@@ -97,7 +101,7 @@ class Throttle(Effect):
 
     @property
     def _total_share(self) -> float:
-        return 1 - math.prod(1 - each._share for each in self._active)
+        return 1 - math.prod(1 - throttle._share for throttle in self._active)
 
     def _lead(self) -> None:
         self._meter.read_s()

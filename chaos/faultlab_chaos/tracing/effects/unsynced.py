@@ -1,10 +1,10 @@
 """Turns a crash into a power failure: writes that were not synced are undone before the container restarts.
 
-Each write is recorded in an undo log, and leaves it when its own file is synced. Synced data must never be
-lost. So where the tracer cannot see a file's writes or its syncs, it leaves the file alone and reports it.
+Each write is recorded in an undo log, and is removed from it when its file is synced. Synced data must never
+be lost. So where the tracer cannot see a file's writes or its syncs, it leaves the file alone and reports it.
 
-The counter `followedFiles` has the files that were written and never had to be left alone, and
-`followedCrashes` the crashes that could have lost something.
+The counter `followedFiles` counts the files that were written and never had to be left alone, and
+`followedCrashes` counts the crashes that could have lost something.
 """
 
 import errno
@@ -25,16 +25,17 @@ from faultlab_chaos.tracing.processes import status_of, tree_of
 from faultlab_chaos.tracing.syscalls import Call, Inode, OpenFile, inode_of, numbers, untagged
 
 MAX_REPORTED = 8
-"""As `wire.MAX_UNFOLLOWED`, which the worker cannot import."""
+"""The same limit as `wire.MAX_UNFOLLOWED`, which the worker cannot import."""
 MAPPED, IO_URING, UNREADABLE = "mapped", "ioUring", "unreadable"
 """The values of `wire.UnfollowedReason`."""
 _MAX_REMEMBERED = 4096
 _SCAN_EVERY_S = 1.0
 _SCAN_SHARE = 0.02
-"""The most of its time that the tracer spends on regular scans, during which the container's calls wait."""
+"""The maximum share of the tracer's time for regular scans, during which the container's calls wait."""
 _MS_SYNC, _FALLOC_KEEP_SIZE = 0x4, 0x1
 _CALL_WILL_FAIL = (errno.ENOENT, errno.EFAULT, errno.ESRCH)
-"""Its descriptor is closed, an address is bad, or its thread is dead."""
+"""The errors that mean the traced call will fail too: a closed descriptor, a bad address, or a dead thread.
+"""
 
 _WRITES = syscalls.WRITES | requests.COPIES
 _MMAP, _MUNMAP = numbers("mmap"), numbers("munmap")
@@ -43,6 +44,8 @@ _CHANGES_MAPPING = _PROTECTS | _MUNMAP | numbers("mremap")
 
 
 class LoseUnsynced(Effect):
+    """Records the unsynced writes to files under `path`, and undoes them if the container crashes."""
+
     def __init__(self, process: int, path: str) -> None:
         super().__init__(process)
         self.problem = f"it has not written to a file under {path} yet"
@@ -50,16 +53,16 @@ class LoseUnsynced(Effect):
         self._log = UndoLog()
         self._mappings = KnownMappings()
         self._syncing: dict[int, tuple[Inode, int | None]] = {}
-        """For each thread inside a sync: the file, and the last entry that it covers; None for all."""
+        """The sync that each thread is in, as the file and the last entry that it covers (None for all)."""
         self._writing: dict[int, dict[int, Entry]] = {}
-        """For each thread inside a write: its entries, by their index in the call."""
+        """The entries of the write that each thread is in, by their index in the call."""
         self._followed: set[Inode] = set()
         self._unfollowed: set[Inode] = set()
         self._reported: set[str] = set()
         self._left_alone: dict[Inode, str] = {}
         """The files of which nothing is undone, with the reason."""
         self._all_left_alone = ""
-        """The reason, once a sync of any file could go unseen."""
+        """Why all files are left alone, once a sync of any file could go unseen. Empty until then."""
 
         # sync_file_range is not among them: it flushes neither the file's size nor the disk's cache.
         self._before = _by_number(
@@ -158,7 +161,10 @@ class LoseUnsynced(Effect):
         self._after_sync(call, result)
 
     def _before_io_submit(self, call: Call) -> None:
-        """Syncs count at once, as another thread may learn of their completion before this call returns."""
+        """Records the writes of an io_submit, and counts its syncs as done at once.
+
+        Another thread may learn that a sync has completed before this call returns.
+        """
         entries = self._writing[call.thread] = {}
         for index, request in requests.submitted(call):
             inode = inode_of(request.file.link)
@@ -177,7 +183,10 @@ class LoseUnsynced(Effect):
                 self._log.shorten(entry, 0)
 
     def _can_undo(self, inode: Inode, write: Write) -> bool:
-        """Counts a write that is about to happen. If it cannot be undone, keeps what it builds on."""
+        """Counts a write that is about to happen, and returns whether it can be undone.
+
+        If it cannot, the earlier writes that it builds on are marked as durable.
+        """
         path = write.file.path
         if not write.length or (write.offset or 0) < 0:
             return False
@@ -194,9 +203,9 @@ class LoseUnsynced(Effect):
             if self._mappings.outdated:
                 self._scan()
             offset = os.stat(write.file.link).st_size if write.offset is None else write.offset
-            part = range(offset, offset + write.length)
-            if self._all_left_alone or self._mappings.can_write(inode, part):
-                self._log.keep_part(inode, part)
+            byte_range = range(offset, offset + write.length)
+            if self._all_left_alone or self._mappings.can_write(inode, byte_range):
+                self._log.keep_part(inode, byte_range)
                 return False
 
         if inode not in self._unfollowed and len(self._followed) < _MAX_REMEMBERED:
@@ -250,17 +259,21 @@ class LoseUnsynced(Effect):
             self._log.keep(*covered)
 
     def _before_msync(self, call: Call) -> None:
-        """It syncs that part of the file, also what `write` has put there. MS_ASYNC does nothing on Linux."""
+        """Marks the synced range of a mapped file as durable, including data from `write`.
+
+        MS_ASYNC does nothing on Linux.
+        """
         address, length, flags, *_ = call.arguments
         if not (flags & _MS_SYNC and self._log):
             return
         for mapping in mappings_of(call.thread):
-            if part := mapping.part(untagged(address), _whole_pages(length)):
-                # By number alone: a mapping whose name is gone may show another device than stat does.
+            if byte_range := mapping.part(untagged(address), _whole_pages(length)):
+                # Compare only inode numbers: a mapping whose name is gone may show another device than stat
+                # does.
                 candidates = (mapping.inode()[1], mapping.listed_inode[1])
                 for inode, _, _ in self._log.files():
                     if inode[1] in candidates:
-                        self._log.keep_part(inode, part)
+                        self._log.keep_part(inode, byte_range)
 
     def _before_syncfs(self, call: Call) -> None:
         for inode, _, link in self._log.files():
@@ -308,9 +321,13 @@ class LoseUnsynced(Effect):
             self._scan()
 
     def _leave_mapped_part_alone(self, inode: Inode) -> None:
-        """Undoing a write there could destroy a later one through the mapping, or leave half of a page."""
-        path, part = self._mappings.writable[inode]
-        self._log.keep_part(inode, part)
+        """Marks the mapped range of a file as durable, and reports the file as unfollowed.
+
+        Undoing a write in that range could destroy a later write through the mapping, or leave half of a
+        page.
+        """
+        path, byte_range = self._mappings.writable[inode]
+        self._log.keep_part(inode, byte_range)
         self._report(inode, path, MAPPED)
 
     def _scan(self) -> None:
@@ -332,6 +349,7 @@ class LoseUnsynced(Effect):
     # Files that cannot be followed.
 
     def _leave_alone(self, inode: Inode, path: str, reason: str) -> None:
+        """Stops following one file: keeps its recorded writes, and reports it."""
         self._log.keep(inode)
         self._report(inode, path, reason)
         self._left_alone[inode] = reason
@@ -339,6 +357,7 @@ class LoseUnsynced(Effect):
             self._leave_all_alone(reason)
 
     def _leave_all_alone(self, reason: str) -> None:
+        """Stops following all files, because a sync could go unseen from now on."""
         if self._all_left_alone:
             return
         self._all_left_alone = reason
@@ -371,7 +390,10 @@ class LoseUnsynced(Effect):
 
 
 def _by_number(*handlers: tuple[frozenset[int], Callable[..., None]]) -> dict[int, Callable[..., None]]:
-    return {number: handler for calls, handler in handlers for number in calls}
+    by_number: dict[int, Callable[..., None]] = {}
+    for call_numbers, handler in handlers:
+        by_number.update(dict.fromkeys(call_numbers, handler))
+    return by_number
 
 
 def _whole_pages(length: int) -> int:

@@ -1,1 +1,1 @@
-"""What a traced process does to its files, and how to take it back: the parts of `effects/unsynced.py`."""
+"""Finds out what a traced process does to its files, and undoes it. Used by `effects/unsynced.py`."""

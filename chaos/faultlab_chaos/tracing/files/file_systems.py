@@ -1,4 +1,4 @@
-"""What a file's file system adds to its durability. Everything here raises OSError."""
+"""Finds out how a file's file system affects its durability. Everything here raises OSError."""
 
 import ctypes
 import fcntl
@@ -11,7 +11,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def syncs_every_write(descriptor: int) -> bool:
-    """Whether the file is on a mount with the option `sync`, or has the attribute S of chattr(1)."""
+    """Returns whether the file is on a mount with the option `sync`, or has the attribute S of chattr(1)."""
     if os.fstatvfs(descriptor).f_flag & os.ST_SYNCHRONOUS:
         return True
     with suppress(OSError):  # The file system has no attributes.
@@ -20,7 +20,10 @@ def syncs_every_write(descriptor: int) -> bool:
 
 
 def may_be_the_same(one: str, other: str) -> bool:
-    """Whether a syncfs of one file may reach the other. Some file systems show several device numbers."""
+    """Returns whether a syncfs of one file may reach the other.
+
+    Some file systems show several device numbers.
+    """
     if os.stat(one).st_dev == os.stat(other).st_dev:
         return True
     types = {_type(one), _type(other)}

@@ -12,17 +12,22 @@ _SHARED = re.compile(rb"^(\w+)-(\w+) .(.).s (\w+) (\w+):(\w+) (\d+) +(/.*)$", re
 
 
 class Mapping(NamedTuple):
+    """A shared mapping of a file, from one line of /proc/PID/maps."""
+
     thread: int
     address: int
     length: int
     writable: bool
     offset: int
-    """Where in the file it begins."""
+    """The offset in the file at which the mapping begins."""
     listed_inode: Inode
     path: str
 
     def inode(self) -> Inode:
-        """As stat has it. On overlayfs and btrfs, /proc/PID/maps lists another device."""
+        """Returns the file's inode as stat reports it.
+
+        On overlayfs and btrfs, /proc/PID/maps lists another device.
+        """
         with suppress(OSError):
             status = os.stat(f"/proc/{self.thread}/root{self.path}")
             if status.st_dev != self.listed_inode[0]:
@@ -30,17 +35,17 @@ class Mapping(NamedTuple):
         return self.listed_inode
 
     def part(self, address: int, length: int) -> range:
-        """The offsets in the file that these addresses show; empty if they lie outside the mapping."""
+        """Returns the file offsets that these addresses map. The range is empty outside the mapping."""
         first = max(address - self.address, 0)
         last = min(address + length - self.address, self.length)
         return range(self.offset + first, self.offset + last)
 
 
 def mappings_of(thread: int) -> list[Mapping]:
-    """Raises OSError."""
+    """Returns a thread's shared mappings of files on disk. Raises OSError."""
     with open(f"/proc/{thread}/maps", "rb") as maps:
         lines = _SHARED.findall(maps.read())
-    found = []
+    found: list[Mapping] = []
     for start, end, writable, offset, major, minor, number, name in lines:
         path = os.fsdecode(name)
         if not path.startswith(NOT_ON_DISK):
@@ -51,13 +56,15 @@ def mappings_of(thread: int) -> list[Mapping]:
 
 
 class KnownMappings:
-    """Those of all processes of a container, so that most calls need no look at /proc/PID/maps."""
+    """Caches the shared mappings of all of a container's processes, so that most calls need not read
+    /proc/PID/maps.
+    """
 
     def __init__(self, mappings: Iterable[Mapping] = ()) -> None:
         self.writable: dict[Inode, tuple[str, range]] = {}
-        """For each file: its path, and a range that spans all its writable parts."""
+        """The path of each writably mapped file, with a range that spans all its writable mappings."""
         self.outdated = False
-        """Whether one of them may have been unmapped."""
+        """Whether any of the mappings may have been unmapped."""
         self._addresses: set[tuple[int, int]] = set()
         for mapping in mappings:
             self.add(mapping)
@@ -73,10 +80,11 @@ class KnownMappings:
             self.writable[inode] = mapping.path, range(start, stop)
 
     def any_at(self, address: int, length: int) -> bool:
-        """Whether some process has one at these addresses."""
+        """Returns whether any process has a shared mapping that overlaps these addresses."""
         return any(start < address + max(length, 1) and address < end for start, end in self._addresses)
 
     def can_write(self, inode: Inode, part: range) -> bool:
+        """Returns whether a writable mapping may cover any of these offsets of the file."""
         if inode not in self.writable:
             return False
         _, mapped = self.writable[inode]

@@ -30,9 +30,9 @@ _AIO_PWRITE, _AIO_FSYNC, _AIO_FDSYNC, _AIO_PWRITEV = 1, 2, 3, 8
 class Write(NamedTuple):
     file: OpenFile
     offset: int | None
-    """None for an append."""
+    """The offset in the file, or None for an append."""
     length: int
-    """The most that it may write."""
+    """The maximum number of bytes that the call may write."""
     synchronous: bool
 
 
@@ -41,7 +41,7 @@ class Sync(NamedTuple):
 
 
 def write_of(call: Call) -> Write:
-    """For one of `syscalls.WRITES` or `COPIES`."""
+    """Returns the write that a call of `syscalls.WRITES` or `COPIES` requests."""
     _, address, count, fourth, fifth, _ = call.arguments
     if call.number in _SENDFILE:
         return _write(call, None, fourth)
@@ -56,7 +56,10 @@ def write_of(call: Call) -> Write:
 
 
 def submitted(call: Call) -> Iterator[tuple[int, Write | Sync]]:
-    """The writes and syncs of an io_submit, each with its index. Ends where the kernel will stop too."""
+    """Yields the writes and syncs of an io_submit, each with its index.
+
+    Stops where the kernel will stop too.
+    """
     _, count, pointers, *_ = call.arguments
     try:
         for index in range(min(count, _MAX_IOCBS)):
@@ -75,7 +78,7 @@ def submitted(call: Call) -> Iterator[tuple[int, Write | Sync]]:
 
 
 def truncates(call: Call) -> bool:
-    """For one of `syscalls.OPENS`."""
+    """Returns whether a call of `syscalls.OPENS` truncates the file that it opens."""
     if call.number in _OPENAT2:
         return bool(_read_number(call.thread, call.arguments[2]) & os.O_TRUNC)
     if call.number in _FLAGS_ARGUMENT:
@@ -84,18 +87,21 @@ def truncates(call: Call) -> bool:
 
 
 def named_file(call: Call) -> str:
-    """The path in the call's first argument, as the tracer can reach it."""
+    """Returns the path in the call's first argument, as a path under /proc that the tracer can reach."""
     name = os.fsdecode(_read(call.thread, call.arguments[0], _MAX_PATH, least=1).partition(b"\0")[0])
     return f"/proc/{call.thread}/{'root' if name.startswith('/') else 'cwd'}/{name}"
 
 
 def setup_flags(call: Call) -> int:
-    """The flags of an io_uring_setup."""
+    """Returns the flags of an io_uring_setup call."""
     return _read_number(call.thread, call.arguments[1] + 8) & 0xFFFFFFFF
 
 
 def _write(file: OpenFile, offset: int | None, length: int, flags: int = 0) -> Write:
-    """Here an `offset` of None stands for the descriptor's position. `flags` are those of pwritev2."""
+    """Builds a `Write`.
+
+    An `offset` of None means the descriptor's position, and `flags` are those of pwritev2.
+    """
     position, open_flags = file.position_and_flags
     if open_flags & os.O_ACCMODE == os.O_RDONLY:
         length = 0

@@ -8,11 +8,11 @@ from typing import NamedTuple
 from faultlab_chaos.tracing.syscalls import Call, OpenFile
 
 SETUP_SQPOLL = 0x2
-"""A thread of the kernel takes the ring's requests, without any system call."""
+"""The flag with which a kernel thread takes the ring's requests, without any system call."""
 _ENTER_REGISTERED_RING = 0x10
 _FIXED_FILE = 0x1
 _CHANGES = ("WRITE", "SPLICE", "FALLOCATE", "FTRUNCATE")
-"""How the names of the operations begin that change a file."""
+"""The name prefixes of the operations that change a file."""
 _COUNT = re.compile(rb"^SQEs:\t(\d+)$", re.MULTILINE)
 _REQUEST = re.compile(rb"^ *\d+: opcode:([A-Z]\w*), fd:(-?\d+), flags:([0-9a-f]+),", re.MULTILINE)
 
@@ -20,11 +20,14 @@ _REQUEST = re.compile(rb"^ *\d+: opcode:([A-Z]\w*), fd:(-?\d+), flags:([0-9a-f]+
 class Requests(NamedTuple):
     synced: list[OpenFile]
     changed: list[OpenFile]
-    """The description has no lengths, so these changes cannot be undone."""
+    """The files that are changed. The description has no lengths, so these changes cannot be undone."""
 
 
 def entered(call: Call) -> Requests | None:
-    """What an io_uring_enter will do to files; None if that cannot be seen. Raises OSError."""
+    """Returns the files that an io_uring_enter will sync or change, or None if that is unknown.
+
+    Raises OSError.
+    """
     found = Requests([], [])
     _, to_submit, _, flags, *_ = call.arguments
     if not to_submit & 0xFFFFFFFF:
@@ -51,7 +54,7 @@ def entered(call: Call) -> Requests | None:
 
 
 def is_polling(thread: int) -> bool:
-    """Whether this is the kernel's thread of a ring with SETUP_SQPOLL."""
+    """Returns whether this is the kernel thread of a ring with SETUP_SQPOLL."""
     with suppress(OSError), open(f"/proc/{thread}/comm", "rb") as name:
         return name.read().startswith(b"iou-sqp-")
     return False

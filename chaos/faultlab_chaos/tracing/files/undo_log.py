@@ -1,6 +1,6 @@
-"""The writes that a power failure could still take, each with the bytes that it replaced.
+"""Records the writes that a power failure could still lose, each with the bytes that it replaced.
 
-To keep a write is always safe, since a disk may write back at any time. So whatever cannot be recorded
+Keeping a write is always safe, since a disk may write back at any time. So whatever cannot be recorded
 exactly is kept. Writes are undone newest first: if the worker dies half way, a prefix of them remains.
 """
 
@@ -21,6 +21,8 @@ _MAX_PROMISES = 1024
 
 
 class Entry:
+    """One unsynced write, with the bytes that it replaced and the file's size before it."""
+
     __slots__ = ("inode", "length", "number", "offset", "replaced", "size_before")
 
     def __init__(self, inode: Inode, number: int, part: range, replaced: bytes, size_before: int) -> None:
@@ -61,6 +63,8 @@ class _File:
 
 
 class UndoLog:
+    """The unsynced writes to all files of a container. To *keep* a write means to treat it as durable."""
+
     def __init__(self) -> None:
         self.latest = 0
         """The number of the newest entry."""
@@ -72,11 +76,12 @@ class UndoLog:
         return bool(self._files)
 
     def files(self) -> list[tuple[Inode, str, str]]:
-        """Those with entries: the inode, the container's path, and a path that the tracer can reach."""
+        """Returns each file with entries as (inode, path in the container, path for the tracer)."""
         return [(inode, file.path, f"/proc/self/fd/{file.descriptor}") for inode, file in self._files.items()]
 
     def record(self, inode: Inode, write: Write) -> Entry | None:
-        """Call it before the write happens. Returns None if the write is kept at once.
+        """Records a write just before it happens, and returns its entry, or None if the write is kept at
+        once.
 
         Raises OSError, after which the caller must `keep` the file.
         """
@@ -108,24 +113,30 @@ class UndoLog:
         self._bytes += len(replaced) + _ENTRY_BYTES
 
         while self._bytes > MAX_BYTES or len(self._files) > MAX_FILES:
-            number, oldest = min((each.entries[0].number, key) for key, each in self._files.items())
+            number, oldest = min((logged.entries[0].number, key) for key, logged in self._files.items())
             self.keep(oldest, number)
         return entry
 
     def shorten(self, entry: Entry, written: int) -> None:
-        """The call wrote less than it asked for, as most copies do. Raises OSError."""
+        """Records that a call wrote fewer bytes than it requested, as most copies do. Raises OSError."""
         entry.length = written
         if file := self._files.get(entry.inode):
             file.max_size = min(file.max_size, file.size)
 
     def allow_size(self, inode: Inode, size: int) -> None:
-        """The file is about to grow without a write. Undoing an earlier write takes that back too."""
+        """Records that the file is about to grow without a write.
+
+        Undoing an earlier write undoes the growth too.
+        """
         if file := self._files.get(inode):
             file.max_size = max(file.max_size, size)
 
     def promise(self, inode: Inode, write: Write) -> None:
-        """Keeps a synchronous write that happens at some time after its call. Until the file has reached
-        its end, later writes are kept too: undoing them would cut it off. Raises OSError."""
+        """Keeps a synchronous write that happens at some time after its call has returned. Raises OSError.
+
+        Until the file has grown to the end of that write, later writes are kept too, because undoing them
+        would cut it off.
+        """
         self.keep(inode)
         promised = self._promised_sizes.pop(inode, 0)
         offset = max(promised, os.stat(write.file.link).st_size) if write.offset is None else write.offset
@@ -134,7 +145,7 @@ class UndoLog:
             del self._promised_sizes[next(iter(self._promised_sizes))]
 
     def start_over(self, inode: Inode) -> None:
-        """The file is cut, or changed in another way to which its entries no longer fit."""
+        """Forgets a file's entries, because they no longer fit after a truncation or a similar change."""
         self.keep(inode)
         self._promised_sizes.pop(inode, None)
 
@@ -176,7 +187,8 @@ class UndoLog:
             self.keep(inode)
 
     def undo(self) -> list[Loss]:
-        losses = []
+        """Undoes all recorded writes, empties the log, and returns what each file lost."""
+        losses: list[Loss] = []
         for file in self._files.values():
             with suppress(OSError):
                 if lost := _undo(file):
@@ -187,10 +199,10 @@ class UndoLog:
 
 
 def _undo(file: _File) -> list[Entry]:
-    """Returns the entries that had changed something."""
+    """Undoes one file's entries, newest first, and returns those that had changed something."""
     if not os.fstat(file.descriptor).st_nlink or file.extended_by_others:
         return []
-    lost = []
+    lost: list[Entry] = []
     final_size = file.size
     for entry in reversed(file.entries):
         # A call that the crash interrupted has not said how much it wrote.
