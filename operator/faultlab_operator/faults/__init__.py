@@ -1,4 +1,4 @@
-"""The faults of the lab: each kind a folder here and a line in FAULTS.
+"""The faults of the lab: each kind has a folder here and a line in FAULTS.
 
 `contract.FaultKind` is all that the shared lifecycle (`reconciler`) and the rest of the operator know
 of a kind; they look it up in the table.

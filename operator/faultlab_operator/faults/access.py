@@ -1,8 +1,8 @@
-"""Whether a fault may affect a namespace other than its own, or use the operator's rights on the API server
-(docs/decisions/0025 and 0040).
+"""Decides whether a fault may affect another namespace, or use the operator's rights on the API server.
 
-The operator does not know who wrote a fault. The chart's admission policies do, and ask the cluster's
-authorizer. A fault that they have not checked needs the consent of each namespace that it names.
+The operator does not know who wrote a fault. The chart's admission policies do, and they consult the
+cluster's authorizer. A fault that they have not checked needs the consent of each namespace that it names.
+See docs/decisions/0025 and 0040.
 """
 
 from datetime import datetime, timedelta
@@ -21,23 +21,27 @@ from faultlab_operator.services import Services
 POLICY: Final = "faultlab-cross-namespace"
 """The name of the ValidatingAdmissionPolicy and of its binding."""
 CONSENT: Final = "faultlab.dev/allow-faults-from"
-"""An annotation of a namespace: other namespaces, separated by commas, or `*`."""
+"""The annotation with which a namespace accepts faults from others: their names, separated by commas, or `*`.
+"""
 POLICY_DELAY: Final = timedelta(seconds=3)
-"""An API server loads new policies once a second, and creation times are rounded down to seconds."""
+"""How long a new policy takes to be certainly in force.
+
+An API server loads new policies once a second, and creation times are rounded down to seconds.
+"""
 
 
 def crosses_namespaces(fault: FaultResource) -> bool:
-    """Whether its spec or its status names another namespace."""
+    """Returns whether the fault's spec or status names a namespace other than its own."""
     return {*_named(fault), fault.target_namespace} != {fault.metadata.namespace}
 
 
 def needs_check(fault: FaultResource) -> bool:
-    """Whether it matters who wrote the fault."""
+    """Returns whether the fault needs authorization, as it crosses namespaces or uses the API server."""
     return crosses_namespaces(fault) or FAULTS[fault.kind_name].api is not None
 
 
 class NamespaceAccess:
-    """Decides by the admission policies as `refresh` last found them."""
+    """Authorizes faults, based on the admission policies as `refresh` last found them."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -52,7 +56,7 @@ class NamespaceAccess:
         self.loaded = True
 
     def refusal(self, fault: FaultResource) -> Refusal | None:
-        """Why the fault may not affect the namespaces that it names; None if it may."""
+        """Returns why the fault may not affect the namespaces that it names, or None if it may."""
         if not needs_check(fault):
             return None
         api = FAULTS[fault.kind_name].api
@@ -78,6 +82,7 @@ class NamespaceAccess:
         return None
 
     async def _find_policy(self, name: str) -> datetime | None:
+        """Returns since when a policy has been enforced, or None if it is missing or does not deny."""
         try:
             policy = await self._services.kube.get("ValidatingAdmissionPolicy", "", name)
             binding = await self._services.kube.get("ValidatingAdmissionPolicyBinding", "", name)
@@ -88,7 +93,10 @@ class NamespaceAccess:
         return max(_created(policy), _created(binding)) + POLICY_DELAY
 
     def _was_checked(self, fault: FaultResource, policy: str) -> bool:
-        """The operator itself creates a Scenario's faults, so the Scenario must have been checked as well."""
+        """Returns whether the admission policy was in force when the fault was created.
+
+        The operator itself creates a Scenario's faults, so the Scenario must have been checked as well.
+        """
         if self._services.settings.single_user:
             return True
         since, metadata = self._enforced_since.get(policy), fault.metadata
@@ -107,6 +115,7 @@ class NamespaceAccess:
         return (self._services.cache.get("Namespace", "", namespace) or {}).get("metadata") or {}
 
     def _allowed_by(self, namespace: str) -> set[str]:
+        """Returns the namespaces from which this namespace's annotation accepts faults."""
         annotations = self._metadata_of(namespace).get("annotations") or {}
         return set(annotations.get(CONSENT, "").replace(",", " ").split())
 

@@ -1,4 +1,4 @@
-"""The nodes' agents over HTTP: one method for each request of `faultlab_chaos.contract.wire`."""
+"""The HTTP client of the nodes' agents, with a method for each request of `faultlab_chaos.contract.wire`."""
 
 import asyncio
 import time
@@ -33,13 +33,18 @@ from faultlab_operator.kube.agent_key import SECRET, AgentKey
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 
 REQUEST_TIMEOUT_S = 1.0
-"""Longer than an agent usually needs, and short enough that a lost request does not end a lease."""
+"""The timeout of a request: longer than an agent usually needs, and short enough that a lost request does not
+end a lease.
+"""
 
 SLOW_REQUEST_S = 0.5
 """An agent that takes longer to read or change its injections counts as slow."""
 
 SLOW_AGENT_TIMEOUT_S = 2.5
-"""An agent serves these requests in order, so an early retry would only wait behind the first attempt."""
+"""The timeout for a slow agent.
+
+It serves these requests in order, so an early retry would only wait behind the first attempt.
+"""
 
 SEARCH_TIMEOUT_S = 3.0
 
@@ -47,9 +52,11 @@ Answer = TypeVar("Answer")
 
 
 class Agents:
-    """The agents of all nodes. Every method raises AgentError when the node's agent does not do it.
+    """The client of all nodes' agents. Every request raises AgentError if the node's agent does not carry it
+    out.
 
-    While `may_act` says no, nothing is asked for: another operator may see to the faults by now.
+    While `may_act` returns False, no request is sent, because another operator may be in charge of the faults
+    by now.
     """
 
     def __init__(
@@ -68,15 +75,15 @@ class Agents:
         self._slow_nodes: set[str] = set()
 
     def pods(self) -> list[Object]:
-        """The agents' pods, running or not."""
+        """Returns the agents' pods, whether they run or not."""
         return self._cache.list("Pod", self.namespace, {APP_NAME: AGENT_APP})
 
     def address(self, node: str) -> str:
-        """The address of the node's agent. Raises AgentError when none runs there.
+        """Returns the address of the node's agent. Raises AgentError if none runs there.
 
-        One that is being ended serves until its process ends, and is asked while there is no other.
+        A terminating agent serves until its process ends, and is used while there is no other.
         """
-        ending = ""
+        terminating_address = ""
         for pod in self.pods():
             status = pod.get("status") or {}
             address = str(status.get("podIP") or "")
@@ -87,16 +94,16 @@ class Agents:
                 continue
             if address and not pod["metadata"].get("deletionTimestamp"):
                 return address
-            ending = ending or address
-        if ending:
-            return ending
+            terminating_address = terminating_address or address
+        if terminating_address:
+            return terminating_address
         raise AgentError(
             f"no agent runs on node {node}: look at the pods {APP_NAME}={AGENT_APP} "
             f"in namespace {self.namespace}"
         )
 
     def nodes(self) -> list[str]:
-        """The nodes that have an agent or a pod of the lab."""
+        """Returns the nodes that have an agent or a pod of the lab."""
         return sorted(
             {node for pod in self._cache.list("Pod") if (node := (pod.get("spec") or {}).get("nodeName"))}
         )
@@ -108,6 +115,7 @@ class Agents:
         return await self._request_injections("PUT", node, wanted)
 
     async def active(self, node: str) -> InjectionsStatus:
+        """Returns the injections that are active on the node."""
         return await self._request_injections("GET", node, None)
 
     standing = active
@@ -115,10 +123,11 @@ class Agents:
 
     async def states(self, fault: str, pods: Iterable[PodAt]) -> dict[str, InjectionState]:
         """Returns the state of one fault's injection for each of these pods, by pod name."""
-        answers = await asyncio.gather(*(self.active(node) for node in sorted({at.node for at in pods})))
-        return {
-            state.pod.name: state for answer in answers for state in answer.injections if state.id == fault
-        }
+        nodes = sorted({pod.node for pod in pods})
+        states: dict[str, InjectionState] = {}
+        for status in await asyncio.gather(*map(self.active, nodes)):
+            states.update({state.pod.name: state for state in status.injections if state.id == fault})
+        return states
 
     async def capabilities(self, node: str, timeout_s: float = REQUEST_TIMEOUT_S) -> Capabilities:
         return await self._ask("GET", node, "/v1/capabilities", None, Capabilities, timeout_s)
@@ -129,12 +138,15 @@ class Agents:
         )
 
     async def send_probes(self, node: str, datagrams: tuple[ProbeDatagram, ...]) -> None:
-        """Raises AgentError also where a datagram could not be sent: it proves nothing."""
-        wait_ms = len({each.source for each in datagrams}) * PER_POD_MS
+        """Sends probe datagrams.
+
+        Raises AgentError if any could not be sent, because it would prove nothing.
+        """
+        wait_ms = len({datagram.source for datagram in datagrams}) * PER_POD_MS
         sent = await self.post(node, "/v1/probes/send", SendProbes(datagrams), SentProbes, wait_ms)
         if sent.errors:
             nonce, why = next(iter(sent.errors.items()))
-            source = next(each.source.name for each in datagrams if each.nonce == nonce)
+            source = next(datagram.source.name for datagram in datagrams if datagram.nonce == nonce)
             raise AgentError(f"node {node} could not send a probe from pod {source}: {why}")
 
     async def collect_probes(self, node: str, wanted: CollectProbes) -> CollectedProbes:
@@ -169,6 +181,7 @@ class Agents:
         answer: type[Answer],
         timeout_s: float = REQUEST_TIMEOUT_S,
     ) -> Answer:
+        """Sends a request and decodes its response, retrying once with a renewed key. Raises AgentError."""
         if not self._may_act():
             raise AgentError(f"the agent of node {node} was not contacted: this operator is not the leader")
         key = self._key.value
@@ -191,7 +204,10 @@ class Agents:
     async def _send(
         self, method: str, node: str, path: str, body: msgspec.Struct | None, key: str, timeout_s: float
     ) -> tuple[int, bytes]:
-        """The status and the content of the answer. Raises AgentError if there is none."""
+        """Sends one HTTP request, and returns the response's status and body.
+
+        Raises AgentError without a response.
+        """
         try:
             async with self._http.request(
                 method,
@@ -202,6 +218,8 @@ class Agents:
             ) as response:
                 return response.status, await response.read()
         except (TimeoutError, aiohttp.ClientError, OSError) as error:
-            what = str(error) or f"no answer within {timeout_s:g} s"
+            reason = str(error) or f"no answer within {timeout_s:g} s"
             unsure = not isinstance(error, aiohttp.ClientConnectorError)
-            raise AgentError(f"the agent of node {node} cannot be reached: {what}", unsure=unsure) from error
+            raise AgentError(
+                f"the agent of node {node} cannot be reached: {reason}", unsure=unsure
+            ) from error

@@ -19,14 +19,16 @@ MEASURE_S: Final = 2.0
 
 async def by_traffic(services: Services, agents: Agents, scope: Scope) -> list[str]:
     """Returns the members that carry traffic, the busiest first. Raises Refusal if none can be measured."""
-    of_run = services.traffic_rankings.get(scope.system)
-    ranked = of_run() if of_run else []
+    get_run_ranking = services.traffic_rankings.get(scope.system)
+    ranked = get_run_ranking() if get_run_ranking else []
     if not set(ranked) & set(scope.members):
         ranked = await _measure(services, agents, scope)
     return [name for name in ranked if name in scope.members]
 
 
 async def _measure(services: Services, agents: Agents, scope: Scope) -> list[str]:
+    """Samples the members' traffic for `MEASURE_S`, and returns their names, the busiest first."""
+
     def pods() -> Iterator[tuple[Object, Pod]]:
         for name in scope.members:
             if (pod := services.cache.get("Pod", scope.system.namespace, name)) is not None:

@@ -1,9 +1,9 @@
 """Makes faults on links act on the traffic that goes through a Service, and proves that they do.
 
 Faults match the source address of arriving packets. A request keeps its client's address, but behind
-kube-proxy the reply comes from the Service's. So a pod that is to miss the packets of all pods of a Service
-misses those from the Service's address as well. Where a fault spares some of these pods, nothing tells their
-replies apart, and the proof says so.
+kube-proxy the reply comes from the Service's. So if a fault affects the packets from all pods of a Service,
+it affects those from the Service's address as well. If it spares some of these pods, their replies cannot be
+distinguished, and the proof says so.
 
 A service mesh redirects a pod's connections to a proxy in that pod. A handshake with the proxy says nothing
 about the link, so the proof leaves it out.
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 _MAX_HANDSHAKES: Final = 16
 _CUT_WAIT_MS: Final = 100
 _PROXY_WAIT_MS: Final = 20
-"""A proxy in the same pod completes a handshake at once."""
+"""The timeout of a handshake that only detects a proxy, which completes it at once from the same pod."""
 _SLOW_WAIT_MS: Final = 1000
 _TOLERANCE: Final = 0.1
 
@@ -44,25 +44,29 @@ class _Route(NamedTuple):
 
 
 async def find_services(kube: "KubeClient", status: FaultStatus) -> list[ServiceAt]:
-    """The Services with a cluster IP that select a pod at one of the fault's edges. Raises NotYet."""
+    """Returns the Services with a cluster IP that select a pod at one of the fault's edges. Raises NotYet."""
     affected = ends(_edges(status))
     if not affected:
         return []
     try:
         listed = await kube.list("Service", status.namespace, {})
-        virtual = [each for each in listed if each["spec"].get("selector") and _addresses(each["spec"])]
-        pods = await kube.list("Pod", status.namespace, {}) if virtual else []
+        with_cluster_ip = [
+            service for service in listed if service["spec"].get("selector") and _addresses(service["spec"])
+        ]
+        pods = await kube.list("Pod", status.namespace, {}) if with_cluster_ip else []
     except KubeError as error:
         raise NotYet(
             "NoSystem", f"the Services of namespace {status.namespace} cannot be read: {error}"
         ) from error
-    found = (_located(service, pods) for service in virtual)
+    found = (_located(service, pods) for service in with_cluster_ip)
     return [service for service in found if affected.intersection(service.pods)][:MAX_SERVICES]
 
 
 def unheard_services(status: FaultStatus, sources: frozenset[str]) -> list[ServiceAt]:
-    """The Services whose every pod is among `sources`: those of the affected edges to some pod."""
-    return [each for each in status.services if sources.issuperset(each.pods)]
+    """Returns the Services whose pods are all among `sources`, the pods whose packets to some pod are
+    affected.
+    """
+    return [service for service in status.services if sources.issuperset(service.pods)]
 
 
 async def prove_with_services(
@@ -74,40 +78,43 @@ async def prove_with_services(
 ) -> Proof:
     """Adds TCP handshakes through the Services to the proof between pods.
 
-    `delay_ms` is the least that the fault adds to a packet; None for a cut, 0 if no handshake can show it.
+    `delay_ms` is the fault's minimum delay of a packet: None for a cut, and 0 if no handshake can show it.
     """
     edges = _edges(status) if status.services else {}
     routes = [] if delay_ms == 0 else _routes(status, edges, scope.pods)
     wait_ms = _CUT_WAIT_MS if delay_ms is None else _SLOW_WAIT_MS
-    handshakes = asyncio.gather(*(_handshake(agents, each, wait_ms) for each in routes))
-    proof, answers = await asyncio.gather(between_pods, handshakes)
+    handshakes = asyncio.gather(*(_handshake(agents, route, wait_ms) for route in routes))
+    proof, results = await asyncio.gather(between_pods, handshakes)
     if not proof.holds:
         return proof
-    shown: dict[str, float] = {}
-    for route, answer in zip(routes, answers, strict=True):
-        if answer.is_local:
+    fastest_ms: dict[str, float] = {}
+    for route, result in zip(routes, results, strict=True):
+        if result.is_local:
             continue
-        outcome, ms = answer.outcome, answer.took_ms
-        least_ms = None if delay_ms is None else delay_ms * route.directions * (1 - _TOLERANCE)
-        if outcome == "ok" and (least_ms is None or ms < least_ms):
+        outcome, ms = result.outcome, result.took_ms
+        min_ms = None if delay_ms is None else delay_ms * route.directions * (1 - _TOLERANCE)
+        if outcome == "ok" and (min_ms is None or ms < min_ms):
             client, service = route.client.ref.name, route.service.name
             return Proof(False, f"{client} still connects through Service {service}, in {ms:.1f} ms")
         if outcome == ("timeout" if delay_ms is None else "ok"):
-            shown[route.service.name] = min(ms, shown.get(route.service.name, ms))
+            fastest_ms[route.service.name] = min(ms, fastest_ms.get(route.service.name, ms))
     effect = "times out" if delay_ms is None else "takes {:.0f} ms to open"
-    clauses = [f"a connection through Service {name} {effect.format(ms)}" for name, ms in shown.items()]
-    if proxies := _format_proxies(routes, answers):
+    clauses = [f"a connection through Service {name} {effect.format(ms)}" for name, ms in fastest_ms.items()]
+    if proxies := _format_proxies(routes, results):
         clauses.append(proxies)
-    if partly := _partly_affected(status, edges):
+    if partly_affected := _partly_affected(status, edges):
         clauses.append(
-            f"behind kube-proxy, replies through Service {names(partly)} are not affected, because the fault "
-            "spares some of its pods"
+            f"behind kube-proxy, replies through Service {names(partly_affected)} are not affected, because "
+            "the fault spares some of its pods"
         )
     return proof._replace(said="; ".join([proof.said, *clauses]))
 
 
 async def describe_proxies(agents: AgentClient, status: FaultStatus, pods: Mapping[str, PodAt]) -> str:
-    """Before the fault, says which handshakes the proof will leave out; empty if no proxy answers any."""
+    """Describes, before the fault, which handshakes the proof will leave out.
+
+    Empty if no proxy answers any.
+    """
     routes = _routes(status, _edges(status), pods) if status.services else []
     answers = await asyncio.gather(*(_handshake(agents, route, _PROXY_WAIT_MS) for route in routes))
     return _format_proxies(routes, answers)
@@ -130,29 +137,35 @@ def _edges(status: FaultStatus) -> Sources:
 
 
 def _addresses(spec: Mapping[str, Any]) -> list[str]:
-    return [each for each in spec.get("clusterIPs") or [spec.get("clusterIP")] if each and each != "None"]
+    return [
+        address
+        for address in spec.get("clusterIPs") or [spec.get("clusterIP")]
+        if address and address != "None"
+    ]
 
 
 def _located(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]) -> ServiceAt:
+    """Returns a Service's cluster IPs, its first TCP port, and the live pods that it selects."""
     spec = service["spec"]
-    behind = [
+    selected_pods = [
         pod["metadata"]["name"][:63]
         for pod in pods
         if spec["selector"].items() <= (pod["metadata"].get("labels") or {}).items()
         and not pod["metadata"].get("deletionTimestamp")
         and (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
     ]
-    ports = [each["port"] for each in spec.get("ports") or () if each.get("protocol", "TCP") == "TCP"]
+    ports = [port["port"] for port in spec.get("ports") or () if port.get("protocol", "TCP") == "TCP"]
     return ServiceAt(
         name=service["metadata"]["name"],
         addresses=_addresses(spec),
         port=ports[0] if ports else None,
-        pods=sorted(behind)[:MAX_TRACKED],
+        pods=sorted(selected_pods)[:MAX_TRACKED],
     )
 
 
 def _routes(status: FaultStatus, edges: Sources, pods: Mapping[str, PodAt]) -> list[_Route]:
-    routes = []
+    """Returns the client-to-Service routes on which the fault affects all requests or all replies."""
+    routes: list[_Route] = []
     for service in status.services:
         for name, client in pods.items():
             if client.runs and service.port and ways(client.addresses, service.addresses):
@@ -164,7 +177,10 @@ def _routes(status: FaultStatus, edges: Sources, pods: Mapping[str, PodAt]) -> l
 
 
 def _partly_affected(status: FaultStatus, edges: Sources) -> list[str]:
-    """The Services whose replies escape. Replies over a link that is cut both ways have no request."""
+    """Returns the Services whose replies escape the fault, because it affects only some of their pods.
+
+    A link that is cut both ways does not count, since no request arrives that could get a reply.
+    """
     severed = sources_by_target(status.severed) if status.services else {}
 
     def escapes(behind: frozenset[str], client: str) -> bool:
@@ -172,8 +188,12 @@ def _partly_affected(status: FaultStatus, edges: Sources) -> list[str]:
             return False
         return any(client not in severed.get(pod, ()) for pod in behind & edges[client])
 
-    by_name = {service.name: frozenset(service.pods) for service in status.services}
-    return [name for name, behind in by_name.items() if any(escapes(behind, client) for client in edges)]
+    pods_by_service = {service.name: frozenset(service.pods) for service in status.services}
+    escaping: list[str] = []
+    for name, service_pods in pods_by_service.items():
+        if any(escapes(service_pods, client) for client in edges):
+            escaping.append(name)
+    return escaping
 
 
 async def _handshake(agents: AgentClient, route: _Route, wait_ms: int) -> traffic.Opened:

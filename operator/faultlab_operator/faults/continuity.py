@@ -1,4 +1,4 @@
-"""Records a fault's leases in its status: start, end and any interruption. Keeps it on replaced pods."""
+"""Records a fault's start, end and interruptions in its status, and moves the fault to replaced pods."""
 
 import contextlib
 from collections.abc import Collection
@@ -26,28 +26,33 @@ AGENT_WAIT_S: Final = 1.5
 VOUCH_STEP: Final = timedelta(seconds=1.5)
 """`vouchedUntil` advances by at least this much, so only every second renewal costs a status write."""
 ESCAPE_SHARE: Final = 0.25
-"""For this share of a fault's duration, a pod may run unaffected beside its predecessor or successor."""
+"""The share of a fault's duration for which a pod may run unaffected beside its predecessor or successor."""
 MIN_ESCAPE_S: Final = 2.0
 
 
 class Continuity:
-    """Writes what the leases show into faults' statuses."""
+    """Records in each fault's status whether its leases kept it in effect without a gap."""
 
     def __init__(self, leases: Leases) -> None:
         self._leases = leases
         self._mine: set[str] = set()
         """Faults that this process injected, or found in effect without a gap."""
         self._chosen_in: dict[str, Scope] = {}
-        """The members among which each fault on links was chosen. An operator that starts later does not know
-        them, and reports a replaced pod instead of following it."""
+        """The scope in which each fault on links was chosen.
+
+        An operator that starts later lacks it, and reports a replaced pod instead of following it.
+        """
 
     def forget(self, known: set[str]) -> None:
-        """Drops what is remembered of all other faults."""
+        """Drops the state of all faults whose id is not in `known`."""
         self._mine &= known
         self._chosen_in = {fault: scope for fault, scope in self._chosen_in.items() if fault in known}
 
     def note_choice(self, fault: FaultResource, cache: Cache) -> None:
-        """Remembers what `follow_successors` needs. Not for zones: a successor may be in another."""
+        """Remembers the fault's scope for `follow_successors`.
+
+        Skips faults on zones, as a successor may be in another.
+        """
         if fault.spec.on_links and not fault.spec.follows and not fault.spec.needs_node_labels:
             with contextlib.suppress(NotYet, Refusal):
                 scope = find_scope(fault, cache)
@@ -58,16 +63,16 @@ class Continuity:
     ) -> None:
         """Moves a fault on links from pods that another fault has removed to their successors."""
         scope = self._chosen_in.get(fault.id)
-        heirs = {} if scope is None else successors(fault, faults, scope.members)
-        if scope is None or not heirs:
+        successor_of = {} if scope is None else successors(fault, faults, scope.members)
+        if scope is None or not successor_of:
             return
         try:
             members = find_scope(fault, services.cache).members
             # A StatefulSet's pod stays a member under its name.
-            heirs = {old: new for old, new in heirs.items() if old not in members}
-            moved = hand_over(fault, scope, heirs) if heirs else None
+            successor_of = {old: new for old, new in successor_of.items() if old not in members}
+            moved = hand_over(fault, scope, successor_of) if successor_of else None
             if moved is None:
-                if heirs.keys() & FAULTS[fault.kind_name].touches(fault):
+                if successor_of.keys() & FAULTS[fault.kind_name].touches(fault):
                     del self._chosen_in[fault.id]  # So that the replacement is reported at once.
                 return
             await note_services(services, *moved)
@@ -83,11 +88,15 @@ class Continuity:
         self._leases.sync()
 
     def note_resumption(self, fault: FaultResource) -> None:
-        """A fault that was lifted when this operator started is missing on the nodes for a good reason."""
+        """Takes ownership of a fault that was lifted when this operator started, so that its absence is no
+        lapse.
+        """
         self._mine.add(fault.id)
 
     def note_injection(self, fault: FaultResource, write: Writer, pods: dict[str, PodAt]) -> None:
-        """Dates the fault by the requests to the agents: it acts before their answers arrive."""
+        """Records the fault's onset on each pod as the time of the request, since agents act before they
+        respond.
+        """
         self._mine.add(fault.id)
         self.vouch(fault)
         selected_at = write.since("Selected")
@@ -96,9 +105,11 @@ class Continuity:
         if fault.spec.triggered or not sent:
             return
         first = min(sent.values())
-        # A fault between members affects a pod as soon as any other node has applied its part.
+        # A fault between members affects a pod as soon as any other node has applied its share.
         by_node = sent if FAULTS[fault.kind_name].makes(fault) else {}
-        record_onsets(fault.status, {name: rfc3339(by_node.get(at.node, first)) for name, at in pods.items()})
+        record_onsets(
+            fault.status, {name: rfc3339(by_node.get(pod.node, first)) for name, pod in pods.items()}
+        )
 
     def vouch(self, fault: FaultResource) -> None:
         """Advances `vouchedUntil` to the end of the confirmed leases, but not past the heal."""
@@ -110,21 +121,25 @@ class Continuity:
 
     async def note_interruption(self, fault: FaultResource, write: Writer) -> None:
         """Records that the fault's lease ran out, now or for a while."""
-        lapsed = self._leases.interrupted(fault.id)
+        has_lapsed = self._leases.interrupted(fault.id)
         if fault.id not in self._mine:
             nodes = self._leases.nodes_of(fault.id)
             late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
             if not late:
                 self._mine.add(fault.id)
-                lapsed = lapsed or any(lease.found is None or fault.id not in lease.found for lease in nodes)
-        away = self._leases.overdue(fault.id)
-        if away and write.reason("EffectObserved") != "LeaseRanOut":
-            where = ", ".join(lease.node for lease in away)
-            write.condition("EffectObserved", None, "LeaseRanOut", f"it is not in effect on node {where}")
-            await self._interrupted(
-                write, f"it is suspended on all nodes until the agent of node {where} is back"
+                has_lapsed = has_lapsed or any(
+                    lease.found is None or fault.id not in lease.found for lease in nodes
+                )
+        overdue = self._leases.overdue(fault.id)
+        if overdue and write.reason("EffectObserved") != "LeaseRanOut":
+            node_names = ", ".join(lease.node for lease in overdue)
+            write.condition(
+                "EffectObserved", None, "LeaseRanOut", f"it is not in effect on node {node_names}"
             )
-        elif lapsed and not away:
+            await self._interrupted(
+                write, f"it is suspended on all nodes until the agent of node {node_names} is back"
+            )
+        elif has_lapsed and not overdue:
             write.condition("EffectObserved", None, "Probing", "injected again")
             until = fault.status.heals_at
             await self._interrupted(write, f"it healed for a while and is back in effect until {until}")
@@ -149,7 +164,7 @@ class Continuity:
     ) -> None:
         """Records that an affected pod is gone for good. Its successor has another name, and is spared.
 
-        `replacing` are the pods that another fault is having replaced: a successor may still be followed.
+        `replacing` lists the pods that another fault is replacing, whose successors may still be followed.
         """
         if fault.status.is_true("Interrupted"):
             return
@@ -171,7 +186,7 @@ class Continuity:
         if status.is_true("Interrupted") or not status.injected_at:
             return
         if any(side.follow and side.role in LED for side in fault.spec.all_sides):
-            return  # It leaves a pod that has lost the role on purpose.
+            return  # The fault deliberately leaves a pod that has lost the role.
         if since > parse_rfc3339(status.injected_at) and (
             pods := escaped_pods(fault, faults, services.cache, since)
         ):
@@ -191,7 +206,10 @@ class Continuity:
         await write.save("Interrupted", message, warning=True)
 
     async def note_absence(self, fault: FaultResource, write: Writer) -> None:
-        """Records when an agent does not renew, and when it does again; within the lease nothing is lost."""
+        """Records when an agent fails to renew the fault, and when it recovers.
+
+        Within the lease nothing is lost.
+        """
         errors = [lease.error for lease in self._leases.nodes_of(fault.id) if lease.error]
         if errors and not fault.status.is_false("Renewed"):
             write.condition("Renewed", False, "AgentUnreachable", "; ".join(errors))

@@ -19,7 +19,7 @@ from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.systems.contract import Place
 
 if TYPE_CHECKING:
-    # The tables of kinds rest on this module, and these rest on those tables.
+    # The tables of kinds import this module, and these modules import those tables.
     from faultlab_operator.core import Key
     from faultlab_operator.core.clock import Clock
     from faultlab_operator.faults.agents import Agents
@@ -27,8 +27,10 @@ if TYPE_CHECKING:
     from faultlab_operator.services import Services
 
 LEASE_MS: Final = 3000
-"""The lease duration of every injection. It is renewed each second; an injection that nobody renews ends with
-it."""
+"""The lease duration of every injection.
+
+It is renewed each second, and an injection that nobody renews ends when it expires.
+"""
 
 FaultT = TypeVar("FaultT", bound=FaultResource)
 T = TypeVar("T")
@@ -41,12 +43,12 @@ class AgentClient(Protocol):
 
 @dataclass(frozen=True)
 class Members:
-    """A system's members in order, and who leads them as far as is known."""
+    """A system's members in order, and their leader if it is known."""
 
     names: tuple[str, ...]
     leader: str | None
     places: Mapping[str, Place] = field(default_factory=dict)
-    """Each member's role and part; see `System.places`."""
+    """Each member's role and shard; see `System.places`."""
     labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """The labels of each member's pod."""
     by_traffic: Sequence[str] | None = None
@@ -67,14 +69,16 @@ class Scope:
     leader: str | None = None
     """The member that leads, if one does and it is known."""
     places: Mapping[str, Place] = field(default_factory=dict)
-    """Each member's role and part; see `System.places`."""
+    """Each member's role and shard; see `System.places`."""
     node_labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """The labels of the pods' nodes, by node; see `FaultSpec.needs_node_labels`."""
     labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """The labels of each member's pod."""
     containers: Mapping[str, ContainerChoice] = field(default_factory=dict)
-    """While the targets of a fault in containers are chosen: the container of each member. `pods` has the
-    places of these."""
+    """The chosen container of each member, while the targets of a fault in containers are chosen.
+
+    `pods` then refers to these containers.
+    """
     workloads: Mapping[str, str] = field(default_factory=dict)
     """The name of each member's workload, where the lab did not make the pods."""
     by_traffic: Sequence[str] | None = None
@@ -82,35 +86,37 @@ class Scope:
 
     @property
     def roster(self) -> Members:
-        """The members as `roles.members_of` takes them."""
+        """The members in the form that `roles.members_of` takes."""
         return Members(self.members, self.leader, self.places, self.labels, self.by_traffic)
 
 
 class Verb(NamedTuple):
-    """The forms of the verb that describes the fault in messages. After each comes `status.shown`."""
+    """The forms of the verb that describes a fault in messages. Each is followed by `status.shown`."""
 
     do: str
     """The infinitive, as in "would cut demo-0"."""
     does: str
     done: str
     manner: str = ""
-    """Follows the pods' names, as in "just before a write"."""
+    """A phrase that follows the pods' names, such as "just before a write"."""
 
 
 class Proof(NamedTuple):
     """The result of measuring whether a fault has taken effect."""
 
     holds: bool
+    """Whether the measurement confirms the expected state."""
     said: str
     """The message for a condition: the finding, or the discrepancy."""
     onsets: tuple[tuple[str, str], ...] = ()
     """The pods on which a `triggered` fault has begun, each with the time."""
     pending: bool = False
-    """It does not hold only because no real traffic has met the fault so far, which is no discrepancy."""
+    """Whether the proof fails only because no real traffic has met the fault so far, which is no discrepancy.
+    """
 
 
 class UiAction(NamedTuple):
-    """A fault that the lab's page offers for what somebody clicks on."""
+    """A fault that the web UI offers for a member or an edge that the user clicks on."""
 
     name: str
     title: str
@@ -124,15 +130,16 @@ class NemesisFault(NamedTuple):
     """A fault that a Scenario's nemesis can draw."""
 
     name: str
-    """Its name in `nemesis.faults`."""
+    """The fault's name in `nemesis.faults`."""
     spec: Callable[[list[str], random.Random], Mapping[str, Any]]
     """Builds the kind's own fields of a spec that affects exactly these members, which are a minority."""
     needs_checksums: bool = False
-    """It corrupts stored data, which only a store with checksums can be expected to survive."""
+    """Whether the fault corrupts stored data, which only a store with checksums can be expected to survive.
+    """
 
 
 class StatusWriter(Protocol):
-    """See `status_writer.Writer`."""
+    """Changes and saves a fault's status; implemented by `status_writer.Writer`."""
 
     def since(self, condition: str) -> str | None: ...
 
@@ -144,13 +151,16 @@ class StatusWriter(Protocol):
 
 
 class ApiPass(NamedTuple):
-    """What one pass of an `ApiFault` works with."""
+    """The context of one reconcile pass of an `ApiFault`."""
 
     kube: "KubeClient"
     clock: "Clock"
     write: StatusWriter
     ending: bool
-    """Somebody asked for the heal, or the fault is no longer allowed: it must do nothing new."""
+    """Whether the heal was requested, or the fault is no longer allowed.
+
+    The pass must then start nothing new.
+    """
 
 
 class ApiFault(NamedTuple, Generic[FaultT]):
@@ -159,7 +169,10 @@ class ApiFault(NamedTuple, Generic[FaultT]):
     prepare: Callable[["KubeClient", FaultT], Awaitable[None]]
     """Completes the choice in the status, and changes nothing else. Raises Refusal and NotYet."""
     step: Callable[[FaultT, ApiPass], Awaitable[float | None]]
-    """One pass from the stored choice to the verified heal. Returns the seconds until the next."""
+    """Advances the fault by one pass, from the stored choice to the verified heal.
+
+    Returns the seconds until the next pass.
+    """
     policy: str
     """The admission policy that checks that the fault's author has those rights too."""
     consent_label: str
@@ -170,11 +183,11 @@ class RelayPlan(NamedTuple):
     """The relays that a run keeps in place for a fault, before and after it as well. They change nothing."""
 
     injections: Mapping[str, AnyInjection]
-    """By node. Their states have a `relay`."""
+    """The relays' injections by node. Their states have a `relay`."""
     calls: str
-    """The calls that they count, in words."""
+    """A description of the calls that the relays count."""
     ends_connections: bool
-    """Whether the load should wait until the connections that are older have been ended."""
+    """Whether the load should wait until the connections that are older than the relays have been ended."""
 
 
 async def _nothing_to_probe(_agents: "Agents", _fault: FaultResource, _scope: Scope, _active: bool) -> Proof:
@@ -185,44 +198,58 @@ class Variant(NamedTuple, Generic[FaultT]):
     """A use of a kind that needs more of a node than the kind's other uses."""
 
     name: str
-    """Follows "KIND with" in `faultlab doctor --context`: usually the field of the spec that selects it."""
+    """The text after "KIND with" in `faultlab doctor --context`: usually the spec's field that selects the
+    variant.
+    """
     needs: tuple[str, ...]
     """The capabilities that it needs beside its kind's."""
     applies: Callable[[FaultT], bool]
 
 
 class FaultKind(NamedTuple, Generic[FaultT]):
-    """One kind of fault: a folder beside this module, and a line in `FAULTS`."""
+    """The definition of one kind of fault. Each has a folder beside this module, and a line in `FAULTS`."""
 
     resource: type[FaultT]
-    """Its custom resource. The status is the only memory: what was chosen is read from there."""
+    """The kind's custom resource.
+
+    Its status is the fault's only memory, so the chosen targets are read from there.
+    """
     verb: Verb
     needs: str
-    """The capability without which a node's agent cannot do it: one of its injector's `capability_checks`.
-    Empty for a kind with `api`, which needs no `injections` and no `prove` either."""
+    """The capability that a node's agent needs for this kind: one of its injector's `capability_checks`.
+
+    Empty for a kind with `api`, which needs no `injections` and no `prove` either.
+    """
     choose: Callable[[FaultT, Scope, tuple[FaultT, ...]], None]
-    """Writes into the fault's status what is done to whom; `roles` has what it takes. What chance decides,
-    `status.seed` decides; more members than `spec.max_affected` are refused. The last argument: other faults
-    of this kind that are active on these members. Raises Refusal, or NotYet if waiting may help."""
+    """Chooses the targets and writes them into the fault's status, with the helpers in `roles`.
+
+    Random choices use `status.seed`, and more members than `spec.max_affected` are refused. The last argument
+    lists the other faults of this kind that are active on these members. Raises Refusal, or NotYet if waiting
+    may help.
+    """
     touches: Callable[[FaultT], frozenset[str]]
-    """The names of the pods that it concerns, as chosen."""
+    """Returns the names of the pods that the fault affects, as chosen."""
     injections: Callable[[FaultT, Mapping[str, PodAt]], dict[str, AnyInjection]] = lambda _fault, _pods: {}
-    """Builds the injection for each node's agent, by node name. Given are the pods that it touches, as far as
-    they run. An injection's id is `fault.id`, its lease LEASE_MS."""
+    """Builds the injection for each node's agent, by node name, given the affected pods that are running.
+
+    An injection's id is `fault.id`, and its lease is LEASE_MS.
+    """
     prove: Callable[["Agents", FaultT, Scope, bool], Awaitable[Proof]] = _nothing_to_probe
     """Measures whether the fault is active or, if the last argument is False, whether nothing is left of it.
     Raises AgentError when that cannot be measured now."""
     obstacles: frozenset[str] = frozenset()
-    """Reasons of its own refusals that may pass while the fault waits, beside `state.OBSTACLES`."""
+    """The reasons of the kind's refusals that may go away while the fault waits, beside `state.OBSTACLES`."""
     makes: Callable[[FaultT], str | None] = lambda _: None
-    """Returns the state of affected members in one word for the lab's page: `paused`. None where it is about
-    what is between members."""
+    """Returns a short label for affected members in the web UI, such as `paused`.
+
+    Returns None for a fault on the links between members.
+    """
     gestures: tuple[UiAction, ...] = ()
-    """The actions that the lab's page offers for this kind."""
+    """The actions that the web UI offers for this kind."""
     verb_for: Callable[[FaultT], Verb | None] = lambda _: None
-    """A more exact verb for one fault, if the kind has several actions."""
+    """Returns a more exact verb for one fault, if the kind has several actions."""
     kills: Callable[[FaultT], frozenset[str]] = lambda _: frozenset()
-    """The ids of containers that it ends on purpose; their restarts are not reported."""
+    """Returns the ids of the containers that the fault ends on purpose, whose restarts are not reported."""
     aftermath_s: float = 0.0
     """A container restart up to this long after the heal is still attributed to the fault."""
     measure: Callable[["Agents", FaultT, Scope], Awaitable[None]] | None = None
@@ -230,19 +257,32 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     before and after the heal, when the agents may already have dropped it. Raises AgentError."""
     nemesis: tuple[NemesisFault, ...] = ()
     also_needs: Callable[[FaultT], tuple[str, ...]] = lambda _: ()
-    """The capabilities that one fault needs beside `needs`. Prefer `variants`, which the doctor can list."""
+    """Returns the capabilities that one fault needs beside `needs`.
+
+    Prefer `variants`, which the doctor can list.
+    """
     measure_every_s: float = 1.0
     api: ApiFault[FaultT] | None = None
     replaces: Callable[[FaultT], Replacement] | None = None
-    """For a kind that has pods replaced: which have gone so far, and which came in their place."""
+    """Returns the pods that the fault has removed so far, and their successors.
+
+    Only for a kind that replaces pods.
+    """
     look_up: Callable[["Services", "Agents", FaultT, Scope], Awaitable[None]] | None = None
-    """Completes the choice in the status with what must be asked for, such as a name's addresses: after
-    `choose`, and then regularly. Raises Refusal and NotYet, which matter only before the fault begins."""
+    """Completes the choice in the status with data that needs a request, such as a name's addresses.
+
+    Called after `choose`, and then regularly. Raises Refusal and NotYet, which matter only before the fault
+    begins.
+    """
     start_up_s: float = 0.0
-    """How much longer than usual agents may take to confirm it, because they start a process for each pod."""
+    """How much longer than usual agents may take to confirm the fault, because they start a process for each
+    pod.
+    """
     relays: Callable[[FaultT, Scope, int], RelayPlan] | None = None
-    """For a kind that acts in a relay: what a run puts in place before its load. The fault has no targets
-    yet, and the last argument is the lease in ms. Raises Refusal and NotYet."""
+    """Plans the relays that a run sets up before its load, for a kind that acts in a relay.
+
+    The fault has no targets yet, and the last argument is the lease in ms. Raises Refusal and NotYet.
+    """
     variants: tuple[Variant[FaultT], ...] = ()
     probes_links: bool = False
     """Whether the fault's proof sends datagrams between pods. If so, `preflight` checks that they arrive."""

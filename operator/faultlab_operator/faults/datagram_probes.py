@@ -2,12 +2,12 @@
 
 import asyncio
 import secrets
-from collections.abc import Collection, Mapping
+from collections.abc import Awaitable, Collection, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
 from faultlab_chaos.contract.grudges import Edge
-from faultlab_chaos.contract.wire import CollectProbes, PodRef, ProbeDatagram, ProbeSocket
+from faultlab_chaos.contract.wire import CollectedProbes, CollectProbes, PodRef, ProbeDatagram, ProbeSocket
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.pods import PodAt, family, ways
 
@@ -23,12 +23,12 @@ class Way(NamedTuple):
 
     edge: Edge
     address: str
-    """The target's."""
+    """The target's address."""
 
 
 @dataclass(frozen=True)
 class Round:
-    """One round of probes."""
+    """The discrepancies that one round of probes found."""
 
     leaking: tuple[Way, ...]
     """The paths that should be cut but delivered a datagram."""
@@ -56,14 +56,17 @@ async def probe(
     left: Collection[Edge],
     wait_ms: int = WAIT_MS,
 ) -> Round:
-    """One round over these edges at once. Raises AgentError when a node's agent cannot take part."""
+    """Probes the `cut` and the `uncut` edges at once, and returns those that behave otherwise.
+
+    Raises AgentError if a node's agent cannot take part.
+    """
     closed, left_open = _ways(cut, pods), _ways(left, pods)
     sockets = await _open(agents, pods, {*closed, *left_open})
-    nonces = {secrets.token_hex(8): way for way in (*closed, *left_open)}
-    open_nonces = [nonce for nonce, way in nonces.items() if way in left_open]
+    nonces = {secrets.token_hex(8): path for path in (*closed, *left_open)}
+    open_nonces = [nonce for nonce, path in nonces.items() if path in left_open]
     try:
         _check(sockets, pods, {*closed, *left_open})
-        # What must not arrive goes first: by the time the rest has arrived it would have as well.
+        # The datagrams that must not arrive go first: once the others have arrived, these would have too.
         for nonce_set in (set(nonces) - set(open_nonces), set(open_nonces)):
             await _send(agents, pods, sockets, {nonce: nonces[nonce] for nonce in nonce_set})
     except AgentError:
@@ -78,7 +81,7 @@ async def probe(
 
 def _ways(edges: Collection[Edge], pods: Mapping[str, PodAt]) -> frozenset[Way]:
     """Returns a path for each edge between running pods and each address family that both ends have."""
-    paths = set()
+    paths: set[Way] = set()
     for edge in edges:
         if edge.source in pods and edge.target in pods:
             for address in ways(pods[edge.source].addresses, pods[edge.target].addresses):
@@ -89,18 +92,24 @@ def _ways(edges: Collection[Edge], pods: Mapping[str, PodAt]) -> frozenset[Way]:
 async def _open(
     agents: "Agents", pods: Mapping[str, PodAt], wanted: Collection[Way]
 ) -> dict[str, ProbeSocket]:
-    """A socket in each target pod, by the pod's name; or the reason why there is none."""
-    targets = {way.edge.target for way in wanted}
+    """Opens a socket in each target pod, and returns them by pod name.
+
+    A failed one has the reason in `error`.
+    """
+    targets = {path.edge.target for path in wanted}
     by_node: dict[str, list[PodRef]] = {}
     for name in sorted(targets):
         by_node.setdefault(pods[name].node, []).append(pods[name].ref)
     opened = await asyncio.gather(*(agents.open_probes(node, tuple(refs)) for node, refs in by_node.items()))
-    return {socket.pod.name: socket for answer in opened for socket in answer.sockets}
+    sockets: dict[str, ProbeSocket] = {}
+    for response in opened:
+        sockets.update({socket.pod.name: socket for socket in response.sockets})
+    return sockets
 
 
 def _check(sockets: Mapping[str, ProbeSocket], pods: Mapping[str, PodAt], wanted: Collection[Way]) -> None:
     """Raises AgentError where a target has no socket of the right kind."""
-    for name in sorted({way.edge.target for way in wanted}):
+    for name in sorted({path.edge.target for path in wanted}):
         if name not in sockets or sockets[name].error:
             cause = sockets[name].error if name in sockets else "the agent did not mention it"
             raise AgentError(f"no probe socket in pod {name} on node {pods[name].node}: {cause}")
@@ -113,8 +122,9 @@ def _check(sockets: Mapping[str, ProbeSocket], pods: Mapping[str, PodAt], wanted
 
 
 async def _close(agents: "Agents", pods: Mapping[str, PodAt], sockets: Mapping[str, ProbeSocket]) -> None:
-    """Closes the probe sockets of a failed round. Left open they would use up, within seconds, what a node
-    allows."""
+    """Closes the probe sockets of a failed round, which would otherwise exhaust a node's limit within
+    seconds.
+    """
     by_node: dict[str, list[str]] = {}
     for name, socket in sockets.items():
         if not socket.error:
@@ -134,7 +144,7 @@ async def _send(
         source = pods[edge.source]
         datagram = ProbeDatagram(source.ref, address, sockets[edge.target].port, nonce)
         by_node.setdefault(source.node, []).append(datagram)
-    await asyncio.gather(*(agents.send_probes(node, tuple(some)) for node, some in by_node.items()))
+    await asyncio.gather(*(agents.send_probes(node, tuple(datagrams)) for node, datagrams in by_node.items()))
 
 
 async def _collect(
@@ -145,10 +155,13 @@ async def _collect(
     expected: Collection[str],
     wait_ms: int,
 ) -> set[str]:
+    """Waits for the `expected` nonces, closes the sockets, and returns all of this round's nonces that
+    arrived.
+    """
     by_node: dict[str, list[str]] = {}
     for name in sockets:
         by_node.setdefault(pods[name].node, []).append(name)
-    calls = []
+    calls: list[Awaitable[CollectedProbes]] = []
     for node, names in by_node.items():
         request = CollectProbes(
             socket_ids=tuple(sockets[name].socket_id for name in names),
@@ -157,13 +170,13 @@ async def _collect(
         )
         calls.append(agents.collect_probes(node, request))
     arrived: set[str] = set()
-    for answer in await asyncio.gather(*calls):
-        arrived.update(*answer.received.values())
+    for response in await asyncio.gather(*calls):
+        arrived.update(*response.received.values())
     return arrived & set(nonces)
 
 
 def format_ways(some: Collection[Way]) -> str:
     """Lists the first four paths, and counts the rest."""
-    shown = [f"{edge.source} to {edge.target} over {family(address)}" for edge, address in list(some)[:4]]
-    more = len(some) - len(shown)
-    return ", ".join(shown) + (f" and {more} more" if more > 0 else "")
+    listed = [f"{edge.source} to {edge.target} over {family(address)}" for edge, address in list(some)[:4]]
+    more = len(some) - len(listed)
+    return ", ".join(listed) + (f" and {more} more" if more > 0 else "")

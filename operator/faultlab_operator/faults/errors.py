@@ -8,7 +8,10 @@ class FaultError(OperatorError):
 
 
 class Refusal(FaultError):
-    """This fault will not be injected: its reason for programs, its message says what to write instead."""
+    """The fault will not be injected.
+
+    `reason` is for programs, and the message says what to write instead.
+    """
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)
@@ -16,7 +19,7 @@ class Refusal(FaultError):
 
 
 class NotYet(FaultError):
-    """This fault cannot be injected now, but may be in a moment: no leader, members not running, ..."""
+    """The fault cannot be injected now, but may be soon, such as once a leader has been elected."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)
@@ -24,9 +27,10 @@ class NotYet(FaultError):
 
 
 class AgentError(FaultError):
-    """A node's agent could not be asked, or refused: names the node, and what it answered.
+    """A node's agent could not be reached, or refused a request. The message names the node and its response.
 
-    `unsure`: the request was sent and not answered, so it may have been done, or may still be.
+    `unsure` means that the request was sent but not answered, so it may have been carried out, or may still
+    be.
     """
 
     def __init__(self, message: str, *, unsure: bool = False) -> None:

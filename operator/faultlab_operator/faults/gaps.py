@@ -20,20 +20,25 @@ LIFT_WINDOW_S: Final = LEASE_S + 2
 
 
 def change_due_in(fault: FaultResource, now: datetime) -> float:
-    """Seconds until the fault is to be lifted or put back. A flap waits until the one before is proven."""
+    """Returns the seconds until the fault is to be lifted or put back, which may be infinite.
+
+    A flapping fault waits until its previous change is proven.
+    """
     spec, status = fault.spec, fault.status
     if spec.paused or spec.cycle is None:
         return math.inf if spec.paused == status.lifted else 0.0
     if not status.is_true("Lifted" if status.lifted else "EffectObserved"):
         return math.inf
-    acts, rests = spec.cycle
+    active_time, lifted_time = spec.cycle
     since = (status.gaps[-1].ended_at or status.gaps[-1].started_at) if status.gaps else status.injected_at
     assert since is not None
-    return (rests if status.lifted else acts).seconds - (now - parse_rfc3339(since)).total_seconds()
+    return (lifted_time if status.lifted else active_time).seconds - (
+        now - parse_rfc3339(since)
+    ).total_seconds()
 
 
 class Gaps:
-    """Carries out the changes. `probe_gone` measures whether nothing is left of a fault."""
+    """Lifts faults and puts them back. `probe_gone` measures whether nothing is left of a fault."""
 
     def __init__(
         self, leases: Leases, clock: Clock, probe_gone: Callable[[FaultResource], Awaitable[Proof]]
@@ -43,6 +48,7 @@ class Gaps:
         self._probe_gone = probe_gone
 
     async def lift(self, fault: FaultResource, write: Writer) -> None:
+        """Records a new gap in the status, and has the agents remove the fault."""
         status, nodes = fault.status, self._leases.nodes_of(fault.id)
         number = status.gaps[-1].number + 1 if status.gaps else 1
         status.gaps = [*status.gaps, Gap(number=number, started_at=rfc3339(self._clock.now()))][-MAX_GAPS:]
@@ -68,6 +74,7 @@ class Gaps:
         return fault.status.is_true("Lifted")
 
     async def put_back(self, fault: FaultResource, write: Writer) -> None:
+        """Ends the current gap, and has the agents inject the fault again."""
         fault.status.gaps[-1].ended_at = rfc3339(self._clock.now())
         write.condition("Lifted", False, "Resumed", "injected again")
         write.condition("EffectObserved", None, "Probing", "injected again")

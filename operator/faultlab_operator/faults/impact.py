@@ -27,13 +27,16 @@ RESTART_ADVICE: Final = "a liveness probe may have failed, see `kubectl describe
 
 
 def affected_pods(fault: FaultResource, cache: Cache) -> list[Object]:
-    """The existing pods that the fault affects, in order of name."""
+    """Returns the existing pods that the fault affects, in order of name."""
     names = sorted(FAULTS[fault.kind_name].touches(fault))
     return [pod for name in names if (pod := cache.get("Pod", fault.target_namespace, name)) is not None]
 
 
 def replaced_pods(fault: FaultResource, cache: Cache) -> list[str]:
-    """The affected pods that somebody else's system no longer has. A StatefulSet's pods keep their names."""
+    """Returns the affected pods that a user's own system no longer has.
+
+    A StatefulSet's pods keep their names.
+    """
     try:
         scope = find_scope(fault, cache)
     except (NotYet, Refusal):
@@ -45,7 +48,7 @@ def replaced_pods(fault: FaultResource, cache: Cache) -> list[str]:
 
 
 def replacing(fault: FaultResource, faults: Iterable[FaultResource]) -> set[str]:
-    """The fault's pods that another fault is having replaced right now, old ones and successors."""
+    """Returns the fault's pods that another fault is replacing right now, both old pods and successors."""
     found: set[str] = set()
     for other, replacement in _replacements(fault, faults):
         if not is_finished(other):
@@ -58,46 +61,48 @@ def replacing(fault: FaultResource, faults: Iterable[FaultResource]) -> set[str]
 def successors(
     fault: FaultResource, faults: Iterable[FaultResource], members: Collection[str]
 ) -> dict[str, str]:
-    """For each of these members that another fault has removed: a new pod of the same workload."""
+    """Maps each of these members that another fault has removed to a new pod of the same workload."""
     found: dict[str, str] = {}
     for _, replacement in _replacements(fault, faults):
         # Those that are Ready come first: they serve already.
         new = sorted(replacement.successors, key=lambda pod: pod.ready_at is None)
         free = [pod for pod in new if pod.name not in members and pod.name not in found.values()]
         for old in replacement.removed:
-            heir = next((pod for pod in free if pod.workload == old.workload), None)
-            if heir is not None and old.name in members and old.name not in found:
-                found[old.name] = heir.name
-                free.remove(heir)
+            successor = next((pod for pod in free if pod.workload == old.workload), None)
+            if successor is not None and old.name in members and old.name not in found:
+                found[old.name] = successor.name
+                free.remove(successor)
     return found
 
 
 def escaped_pods(
     fault: FaultResource, faults: Iterable[FaultResource], cache: Cache, since: datetime
 ) -> list[str]:
-    """The pods that have run outside the fault since this time, because another fault is replacing pods.
+    """Returns the pods that have run outside the fault since `since`, while another fault replaces pods.
 
     The fault moves from one pod to one successor, and for a while both of them serve.
     """
     found: set[str] = set()
     for _, replacement in _replacements(fault, faults):
         touched = FAULTS[fault.kind_name].touches(fault)
-        left = {onset.name for onset in fault.status.onsets} - touched
+        formerly_touched = {onset.name for onset in fault.status.onsets} - touched
         old = [pod.name for pod in replacement.removed if parse_rfc3339(pod.removed_at) < since]
         new = [
             pod.name
-            for pod in _extra_pods(fault, replacement, cache, touched | left)
+            for pod in _extra_pods(fault, replacement, cache, touched | formerly_touched)
             if pod.ready_at and parse_rfc3339(pod.ready_at) < since
         ]
-        places = place_pods(fault, [*left.intersection(old), *new], fault.target_namespace, cache)
-        found.update(name for name, at in places.items() if at.runs)
+        located = place_pods(
+            fault, [*formerly_touched.intersection(old), *new], fault.target_namespace, cache
+        )
+        found.update(name for name, pod in located.items() if pod.runs)
     return sorted(found)
 
 
 def _extra_pods(
     fault: FaultResource, replacement: Replacement, cache: Cache, affected: Collection[str]
 ) -> Iterator[SuccessorPod]:
-    """The unaffected successors in workloads whose earlier pods were all affected."""
+    """Yields the unaffected successors in workloads whose earlier pods were all affected."""
     try:
         scope = find_scope(fault, cache)
     except (NotYet, Refusal):
@@ -106,15 +111,16 @@ def _extra_pods(
     earlier = {name: scope.workloads.get(name) for name in scope.members if name not in new}
     earlier |= {pod.name: pod.workload for pod in replacement.removed}
     spared = {workload for name, workload in earlier.items() if name not in affected}
-    whole = set(earlier.values()) - spared
+    fully_affected = set(earlier.values()) - spared
     for pod in replacement.successors:
-        if pod.workload in whole and pod.name in scope.members and pod.name not in affected:
+        if pod.workload in fully_affected and pod.name in scope.members and pod.name not in affected:
             yield pod
 
 
 def _replacements(
     fault: FaultResource, faults: Iterable[FaultResource]
 ) -> Iterator[tuple[FaultResource, Replacement]]:
+    """Yields each selected fault that replaces pods in this fault's namespace, with its progress."""
     for other in faults:
         replaces = FAULTS[other.kind_name].replaces
         acts = other.status.is_true("Selected") and not other.spec.dry_run
@@ -123,9 +129,14 @@ def _replacements(
 
 
 def record_onsets(status: FaultStatus, moments: Mapping[str, str]) -> None:
-    """Adds when the fault began on these pods. A pod keeps its first onset."""
+    """Records when the fault began on each pod, given RFC 3339 times by pod name.
+
+    A pod keeps its first onset.
+    """
     known = {onset.name for onset in status.onsets}
-    new = [Onset(name=name, began_at=moment) for name, moment in sorted(moments.items()) if name not in known]
+    new = [
+        Onset(name=name, began_at=began_at) for name, began_at in sorted(moments.items()) if name not in known
+    ]
     status.onsets = [*status.onsets, *new][:MAX_TRACKED]
     status.began_at = min((onset.began_at for onset in status.onsets), key=parse_rfc3339, default=None)
 
@@ -140,49 +151,47 @@ def record_restarts(fault: FaultResource, faults: Iterable[FaultResource], cache
     kind = FAULTS[fault.kind_name]
     killed = kind.kills(fault).union(
         *(
-            FAULTS[each.kind_name].kills(each)
-            for each in faults
-            if each.id != fault.id and each.target_namespace == fault.target_namespace
+            FAULTS[other.kind_name].kills(other)
+            for other in faults
+            if other.id != fault.id and other.target_namespace == fault.target_namespace
         )
     )
     touched = kind.touches(fault)
     watched = {
-        (each.pod, each.name): each
-        for each in status.containers
-        if each.pod in touched and each.id not in killed
+        (container.pod, container.name): container
+        for container in status.containers
+        if container.pod in touched and container.id not in killed
     }
-    found: Counter[str] = Counter()
+    new_restarts: Counter[str] = Counter()
     for current, running in _containers(affected_pods(fault, cache)):
         key = current.pod, current.name
         if key in watched and watched[key].id != current.id:
             # A replaced pod counts from zero again. After the heal, replacing it is not the fault's doing.
             at_least = 0 if status.healed_at else 1
-            found[current.pod] += max(at_least, current.restart_count - watched.pop(key).restart_count)
+            new_restarts[current.pod] += max(at_least, current.restart_count - watched.pop(key).restart_count)
         if running and current.id not in killed:
             watched.setdefault(key, current)
     status.containers = [watched[key] for key in sorted(watched)][:MAX_TRACKED]
-    total = found + Counter({each.name: each.count for each in status.restarts})
+    total = new_restarts + Counter({restarts.name: restarts.count for restarts in status.restarts})
     status.restarts = [Restarts(name=name, count=total[name]) for name in sorted(total)][:MAX_TRACKED]
-    return found.total() > 0
+    return new_restarts.total() > 0
 
 
 def describe_restarts(restarts: Collection[Restarts], cause: str = "") -> str:
-    """The message of the condition `Restarted`."""
-    pods = ", ".join(
-        f"{each.name} ({'once' if each.count == 1 else f'{each.count} times'})" for each in restarts
-    )
+    """Returns the message of the condition `Restarted`."""
+    pods = ", ".join(f"{pod.name} ({'once' if pod.count == 1 else f'{pod.count} times'})" for pod in restarts)
     return f"restarted under this fault without being killed by it: {pods}; {cause or RESTART_ADVICE}"
 
 
 def _containers(pods: Iterable[Object]) -> Iterable[tuple[WatchedContainer, bool]]:
-    """Each started container, sidecars included, and whether it is running."""
+    """Yields each started container, sidecars included, and whether it is running."""
     for pod in pods:
-        for each in container_statuses(pod):
-            if each.get("containerID"):
+        for status in container_statuses(pod):
+            if status.get("containerID"):
                 container = WatchedContainer(
                     pod=pod["metadata"]["name"],
-                    name=each.get("name", ""),
-                    id=each["containerID"],
-                    restart_count=each.get("restartCount", 0),
+                    name=status.get("name", ""),
+                    id=status["containerID"],
+                    restart_count=status.get("restartCount", 0),
                 )
-                yield container, not {"waiting", "terminated"} & set(each.get("state") or ())
+                yield container, not {"waiting", "terminated"} & set(status.get("state") or ())

@@ -1,14 +1,14 @@
-"""Leases of all faults on all nodes: each agent gets its desired injections every second, or they expire.
+"""Renews the leases of all faults: each agent gets its desired injections every second, or they expire.
 
-What is wanted of a node is computed afresh from the resources each time (`wanted`), never remembered, so
-that an operator that starts again, or a fault that is deleted, needs no case of its own. One task a node:
-an agent that does not answer delays no other.
+A node's desired injections are computed afresh from the resources each time (`wanted`) and never remembered,
+so a restarted operator or a deleted fault needs no special case. Each node has its own task, so an agent that
+does not respond delays no other.
 
-A fault is all or nothing: where one node's lease of it ran out, it is withheld from the others until that
-node's agent is back. A partial cut would not be the requested topology.
+A fault is all or nothing: if its lease ran out on one node, it is withheld from the others until that node's
+agent is back. A partial cut would not be the requested topology.
 
 A slow agent gets new faults one at a time. Starting many in one request can take longer than a lease. The
-first faults would then expire before the answer, and every retry would have to start them all again.
+first faults would then expire before the response, and every retry would have to start them all again.
 
 Invariants: a request has all wanted injections that were sent before (the agent undoes any that is missing),
 and a renewal never waits for a check, a status write or another node.
@@ -35,12 +35,14 @@ LEASE_S = LEASE_MS / 1000
 RENEW_EVERY_S = 1.0
 SYNC_EVERY_S = 0.5
 RETRY_EVERY_S = 0.25
-"""While a pod could not be hit: a container that has just begun is found a bit later."""
+"""The renewal interval while an injection failed on some pod: a container that has just started is found a
+bit later.
+"""
 RECONNECT_EVERY_S = 0.1
-"""After an error: a restarted agent has to be reached within what is left of the lease."""
+"""The retry interval after an error. A restarted agent has to be reached within what is left of the lease."""
 _CHEAP_S = 0.005
 _REST = 5
-"""After a sync that took more CPU than `_CHEAP_S`, `sync_soon` waits this many times as long."""
+"""After a sync that took more CPU than `_CHEAP_SYNC_S`, `sync_soon` waits this many times as long."""
 VALID_MS = int(REQUEST_TIMEOUT_S * 1000)
 """An agent refuses a request that has waited longer, because the operator may have given up on it."""
 
@@ -49,7 +51,7 @@ Wanted = Mapping[str, tuple[AnyInjection, ...]]
 
 
 def run_owner(scenario_uid: str) -> str:
-    """The owner of the injections that a run keeps in place beside its faults."""
+    """Returns the owner name for the injections that a run maintains beside its faults."""
     return f"{OWNER}/{scenario_uid}"
 
 
@@ -66,45 +68,55 @@ class NodeLease:
         self.error: str = ""
         """Why the last request failed; empty when it did not."""
         self.applied: dict[tuple[str, str], str] = {}
-        """(fault, pod) -> why the agent could not apply it; empty when it did."""
+        """Why the agent could not apply each (fault id, pod name). The reason is empty if it could."""
         self.found: frozenset[str] | None = None
-        """Faults of ours that were active on the node when this operator first spoke to its agent."""
+        """The ids of our faults that were active on the node when this operator first contacted its agent."""
         self.lapsed: set[str] = set()
         """Faults whose lease may have run out before it was renewed, or before they were to end."""
         self.first_sent: dict[str, datetime] = {}
-        """Fault -> when the first request with it was sent that may have reached the agent."""
+        """When each fault was first sent in a request that may have reached the agent."""
         self._due: dict[str, float] = {}
-        """Wanted fault -> when its lease ends, or began to be missing for longer than one."""
+        """When each requested fault's lease ends.
+
+        For an unconfirmed fault, that is one lease after it was requested.
+        """
         self._in_doubt: frozenset[str] = frozenset()
         """Faults that an unanswered request may have changed since the last confirmation."""
         self._free_at = 0.0
         self._is_slow = False
         """Whether the latest renewal took longer than `SLOW_REQUEST_S`."""
         self._agents_clock: tuple[int, float] | None = None
-        """A reading of the agent's clock and our time of asking for it; None if it must be read again."""
+        """A reading of the agent's clock, with our monotonic time of that reading.
+
+        None if it must be read again.
+        """
         self._agents = agents
         self._clock = clock
         self._wake = asyncio.Event()
         self.next_answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        """Done with the next answer or failure; then there is another."""
+        """Completes with the next response or failure, and is then replaced by a new future."""
 
     def want(self, wanted: tuple[AnyInjection, ...], withheld: Collection[str] = frozenset()) -> None:
-        """Takes effect at once if it differs from what was wanted before."""
-        requested = tuple(each for each in wanted if each.id not in withheld)
+        """Sets the node's desired injections, and sends them at once if they have changed.
+
+        The injections of the faults in `withheld` are left out of the requests.
+        """
+        requested = tuple(injection for injection in wanted if injection.id not in withheld)
         self.wanted = wanted
         if requested != self.requested:
             self.requested = requested
             known, due = self._due, self._clock.monotonic() + LEASE_S
-            self._due = {each.id: known.get(each.id, due) for each in requested}
+            self._due = {injection.id: known.get(injection.id, due) for injection in requested}
             self.lapsed |= {gone for gone in known.keys() - self._due.keys() if known[gone] < due - LEASE_S}
             self._wake.set()
 
     @property
     def settled(self) -> bool:
+        """Whether the agent has confirmed exactly the requested injections."""
         return self.confirmed == self.requested
 
     def has_settled(self, fault: str) -> bool:
-        """Whether the agent has the fault as it is requested, or is rid of it if it is not.
+        """Returns whether the agent has confirmed the fault as requested, or its absence if it is not.
 
         Other faults do not count: while they come and go, the node as a whole may never be settled.
         """
@@ -113,20 +125,24 @@ class NodeLease:
         return _of_fault(self.confirmed, fault) == _of_fault(self.requested, fault)
 
     def free_at(self) -> float:
-        """The monotonic time after which every lease sent to the agent has expired."""
+        """Returns the monotonic time after which every lease sent to the agent has expired."""
         return self._free_at
 
     def overdue(self, fault: str) -> bool:
-        """Whether the fault was sent to the agent but its lease has expired."""
+        """Returns whether the fault is requested but its lease has expired without a renewal."""
         return self._due.get(fault, math.inf) < self._clock.monotonic()
 
     def confirmed_until(self, fault: str) -> float | None:
-        """Monotonic time until which the agent has confirmed the fault's lease; None if it has not."""
-        return self._due.get(fault) if any(each.id == fault for each in self.confirmed or ()) else None
+        """Returns the monotonic time until which the agent has confirmed the fault's lease, or None."""
+        is_confirmed = any(injection.id == fault for injection in self.confirmed or ())
+        return self._due.get(fault) if is_confirmed else None
 
     async def run(self) -> None:
-        """Renews until cancelled. A node on which nothing is wanted is left alone once its agent has
-        confirmed that or, should the agent be gone, once every lease there has ended."""
+        """Renews the node's leases until cancelled.
+
+        If nothing is wanted on the node, it stops sending once the agent has confirmed that or, if the agent
+        is gone, once every lease there has ended.
+        """
         while True:
             self._wake.clear()
             started = self._clock.monotonic()
@@ -155,7 +171,7 @@ class NodeLease:
         return tuple(injection for injection in self.requested if injection.id not in queued)
 
     async def _renew(self) -> None:
-        wanted, in_doubt_before = self._select_injections(), self._in_doubt
+        wanted, uncertain_before = self._select_injections(), self._in_doubt
         self._in_doubt |= _faults_that_differ(self.confirmed or (), wanted)
         try:
             status, sent_at = await self._send(wanted)
@@ -164,23 +180,25 @@ class NodeLease:
                 log.warning("%s", error)
             self.error, self._agents_clock = str(error), None
             if not error.unsure:
-                self._in_doubt = in_doubt_before
+                self._in_doubt = uncertain_before
         else:
             self._in_doubt = frozenset()
             self._note_lapses(wanted)
             self.error, self.confirmed = "", wanted
             self._free_at = self._estimate_answer_time(sent_at) + LEASE_S
-            self._due |= {each.id: sent_at + LEASE_S for each in wanted if each.id in self._due}
+            self._due |= {
+                injection.id: sent_at + LEASE_S for injection in wanted if injection.id in self._due
+            }
             self.applied = _applied(status)
-        answered, self.next_answer = self.next_answer, asyncio.get_running_loop().create_future()
-        answered.set_result(None)
+        completed, self.next_answer = self.next_answer, asyncio.get_running_loop().create_future()
+        completed.set_result(None)
 
     async def _send(self, wanted: tuple[AnyInjection, ...]) -> tuple[InjectionsStatus, float]:
-        """Sends the injections; returns the response and the earliest time the agent can have received them.
-        Raises AgentError.
+        """Sends the injections, and returns the response and the earliest time at which they can have
+        arrived.
 
-        After an error its clock is asked first: a request without the time until when it is valid could be
-        done when nobody counts on it any more.
+        After an error it first reads the agent's clock: a request without an expiry time could be carried out
+        when nobody counts on it any more. Raises AgentError.
         """
         if self._agents_clock is None:
             asked_at = self._clock.monotonic()
@@ -192,7 +210,7 @@ class NodeLease:
         sent_at = self._clock.monotonic()
         valid_until_ms = clock_ms + int((sent_at - asked_at) * 1000) + VALID_MS
         sent_before = self.first_sent
-        self.first_sent = {each.id: self._clock.now() for each in wanted} | sent_before
+        self.first_sent = {injection.id: self._clock.now() for injection in wanted} | sent_before
         try:
             status = await self._agents.put(self.node, WantedInjections(OWNER, wanted, valid_until_ms))
         except AgentError as error:
@@ -210,11 +228,13 @@ class NodeLease:
 
     def _note_lapses(self, wanted: tuple[AnyInjection, ...]) -> None:
         before = {injection.id for injection in self.confirmed or ()}
-        self.lapsed |= {each.id for each in wanted if each.id in before and self.overdue(each.id)}
+        self.lapsed |= {
+            injection.id for injection in wanted if injection.id in before and self.overdue(injection.id)
+        }
 
 
 class Leases:
-    """All nodes' leases; `run` belongs into a task for as long as the operator lives."""
+    """The leases of all nodes. Each node gets a task that renews its leases until `close` is called."""
 
     def __init__(self, agents: Agents, clock: Clock, wanted: Callable[[], Wanted]) -> None:
         self._agents = agents
@@ -227,7 +247,7 @@ class Leases:
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     def sync(self) -> None:
-        """Computes what is wanted, and what is withheld, and tells the nodes where it changed."""
+        """Computes the wanted and the withheld injections, and passes them to each node's lease."""
         began = time.thread_time()
         wanted = self._wanted()
         cost_s = time.thread_time() - began
@@ -239,13 +259,18 @@ class Leases:
             self._next_sync = asyncio.get_running_loop().call_later(SYNC_EVERY_S, self.sync)
         for node in wanted.keys() - self._nodes.keys():
             self.node(node)
-        missing = {each.id: self.overdue(each.id) for some in wanted.values() for each in some}
+        overdue_leases: dict[str, list[NodeLease]] = {}
+        for injections in wanted.values():
+            for injection in injections:
+                overdue_leases[injection.id] = self.overdue(injection.id)
         for node, lease in self._nodes.items():
-            withheld = {fault for fault, leases in missing.items() if leases and lease not in leases}
+            withheld = {fault for fault, leases in overdue_leases.items() if leases and lease not in leases}
             lease.want(wanted.get(node, ()), withheld)
 
     def sync_soon(self) -> None:
-        """Like `sync`, for changes that come in bursts: in a large system they share one."""
+        """Syncs now or, shortly after an expensive sync, a little later, so that a burst of changes shares
+        one sync.
+        """
         wait_s = self._rests_until - time.monotonic()
         if wait_s <= 0:
             self.sync()
@@ -255,34 +280,38 @@ class Leases:
         self._next_sync = asyncio.get_running_loop().call_later(wait_s, self.sync)
 
     def node(self, name: str) -> NodeLease:
-        """The node's lease, started if needed: its agent is contacted once even if nothing is wanted."""
+        """Returns the node's lease, starting it if needed.
+
+        Its agent is contacted once even if nothing is wanted.
+        """
         if name not in self._nodes:
             self._nodes[name] = NodeLease(name, self._agents, self._clock)
             self._tasks[name] = asyncio.create_task(self._nodes[name].run(), name=f"lease {name}")
         return self._nodes[name]
 
     def count(self) -> int:
-        """The number of faults that are wanted on any node."""
-        return len({each.id for lease in self._nodes.values() for each in lease.wanted})
+        """Returns the number of faults that are wanted on any node."""
+        fault_ids: set[str] = set()
+        for lease in self._nodes.values():
+            fault_ids.update(injection.id for injection in lease.wanted)
+        return len(fault_ids)
 
     def nodes_of(self, fault_id: str) -> list[NodeLease]:
-        """The nodes on which the fault is wanted."""
-        return [
-            lease
-            for lease in self._nodes.values()
-            if any(injection.id == fault_id for injection in lease.wanted)
-        ]
+        """Returns the leases of the nodes on which the fault is wanted."""
+        return [lease for lease in self._nodes.values() if _of_fault(lease.wanted, fault_id)]
 
     async def settle(self, fault_id: str, nodes: list[NodeLease], timeout_s: float) -> list[NodeLease]:
-        """Waits until the agents confirmed what is wanted of a fault; returns those that have not in time."""
+        """Waits until these nodes have confirmed the fault's desired state, and returns those that are too
+        late.
+        """
         deadline = self._clock.monotonic() + timeout_s
         while True:
             waiting = [lease for lease in nodes if not lease.has_settled(fault_id)]
-            left = deadline - self._clock.monotonic()
-            if not waiting or left <= 0:
+            remaining_s = deadline - self._clock.monotonic()
+            if not waiting or remaining_s <= 0:
                 return waiting
-            answers = {lease.next_answer for lease in waiting}
-            await asyncio.wait(answers, timeout=left, return_when=asyncio.FIRST_COMPLETED)
+            responses = {lease.next_answer for lease in waiting}
+            await asyncio.wait(responses, timeout=remaining_s, return_when=asyncio.FIRST_COMPLETED)
 
     def first_sent(self, fault_id: str, selected_at: datetime) -> dict[str, datetime]:
         """Returns, by node, the earliest time at which its agent can have learned of the fault."""
@@ -304,7 +333,9 @@ class Leases:
         return max(times)
 
     def confirmed_until(self, fault_id: str) -> datetime | None:
-        """When the first of the fault's leases runs out; None unless all its nodes have confirmed one."""
+        """Returns when the first of the fault's leases runs out, or None unless all its nodes have confirmed
+        one.
+        """
         ends = [lease.confirmed_until(fault_id) for lease in self.nodes_of(fault_id)]
         if not ends or None in ends:
             return None
@@ -312,23 +343,22 @@ class Leases:
         return self._clock.now() + timedelta(seconds=left_s)
 
     def interrupted(self, fault_id: str) -> bool:
-        """Whether the fault's lease ran out on some node since that was noted last, and has been renewed
-        since."""
+        """Returns whether the fault's lease has lapsed on some node since the last `clear_interruption`."""
         return any(fault_id in lease.lapsed for lease in self._nodes.values())
 
     def note_interruption(self, fault_id: str) -> None:
-        """It has been written down."""
+        """Forgets the fault's lapses, once they have been recorded in its status."""
         for lease in self._nodes.values():
             lease.lapsed.discard(fault_id)
 
     def forget(self, known: Collection[str]) -> None:
-        """Keeps nothing of faults that are not known any more."""
+        """Drops the state of all faults whose id is not in `known`."""
         for lease in self._nodes.values():
             lease.lapsed &= set(known)
             lease.first_sent = {fault: at for fault, at in lease.first_sent.items() if fault in known}
 
     def overdue(self, fault_id: str) -> list[NodeLease]:
-        """The nodes whose agents did not confirm the fault for longer than its lease lasts."""
+        """Returns the nodes whose agents have not confirmed the fault for longer than its lease lasts."""
         return [lease for lease in self._nodes.values() if lease.overdue(fault_id)]
 
     async def close(self) -> None:
@@ -341,28 +371,30 @@ class Leases:
 
 
 def _of_fault(injections: tuple[AnyInjection, ...], fault: str) -> list[AnyInjection]:
-    return [each for each in injections if each.id == fault]
+    return [injection for injection in injections if injection.id == fault]
 
 
 def _faults_that_differ(old: tuple[AnyInjection, ...], new: tuple[AnyInjection, ...]) -> set[str]:
     if old == new:
         return set()
-    faults = {each.id for each in (*old, *new)}
+    faults = {injection.id for injection in (*old, *new)}
     return {fault for fault in faults if _of_fault(old, fault) != _of_fault(new, fault)}
 
 
 def _applied(status: InjectionsStatus) -> dict[tuple[str, str], str]:
-    """Several things may be done to one pod: it is all right when all of them are."""
+    """Returns the first problem of each (fault id, pod name), which is empty if all its injections are
+    applied.
+    """
     applied: dict[tuple[str, str], str] = {}
     for state in status.injections:
         if state.owner == OWNER:
-            at, problem = (state.id, state.pod.name), "" if state.applied else state.message or "not applied"
-            applied[at] = applied.get(at) or problem
+            key, problem = (state.id, state.pod.name), "" if state.applied else state.message or "not applied"
+            applied[key] = applied.get(key) or problem
     return applied
 
 
 def _active_ids(status: InjectionsStatus) -> frozenset[str]:
-    """Faults that are fully active, with time left."""
+    """Returns the ids of our faults that are applied on all their pods, with time left on their leases."""
     ids = {state.id for state in status.injections if state.owner == OWNER}
     gone = {
         state.id

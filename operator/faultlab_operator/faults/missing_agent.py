@@ -23,15 +23,18 @@ NOT_READY: Final = Explanation("the node is not ready", "`kubectl describe node 
 
 def is_not_ready(node: _Object) -> bool:
     conditions = (node.get("status") or {}).get("conditions") or ()
-    return any(each["type"] == "Ready" and each["status"] != "True" for each in conditions)
+    return any(condition["type"] == "Ready" and condition["status"] != "True" for condition in conditions)
 
 
 def explain_missing_agent(node: _Object, agents: Sequence[_Object], namespace: str) -> Explanation | None:
-    """`agents` are the agents' pods on all nodes. Returns None if this node's agent seems to run."""
-    own = [pod for pod in agents if _node_of(pod) == node["metadata"]["name"]]
-    if not own:
+    """Returns why the node has no running agent, or None if its agent seems to run.
+
+    `agents` are the agents' pods on all nodes.
+    """
+    node_agents = [pod for pod in agents if _node_of(pod) == node["metadata"]["name"]]
+    if not node_agents:
         return _explain_missing_pod(node, agents, namespace)
-    problems = [_why_not_running(pod) for pod in own]
+    problems = [_why_not_running(pod) for pod in node_agents]
     if not all(problems):
         return None
     return Explanation(
@@ -41,7 +44,7 @@ def explain_missing_agent(node: _Object, agents: Sequence[_Object], namespace: s
 
 
 def _node_of(pod: _Object) -> str:
-    """Until it is scheduled, a DaemonSet's pod names its node only in its affinity."""
+    """Returns the node of a DaemonSet's pod, which names it only in its affinity until it is scheduled."""
     spec = pod.get("spec") or {}
     if spec.get("nodeName"):
         return str(spec["nodeName"])
@@ -55,6 +58,7 @@ def _node_of(pod: _Object) -> str:
 
 
 def _why_not_running(pod: _Object) -> str:
+    """Returns why a pod is not running, or an empty string if it is."""
     if not (pod.get("spec") or {}).get("nodeName"):
         return "not scheduled: the node may lack room for agent.resources.requests"
     for container in container_statuses(pod):
@@ -66,7 +70,10 @@ def _why_not_running(pod: _Object) -> str:
 
 
 def _explain_missing_pod(node: _Object, agents: Sequence[_Object], namespace: str) -> Explanation:
-    """The operator may not read the DaemonSet, but every agent's pod has its selector and tolerations."""
+    """Explains why the DaemonSet has no pod on the node.
+
+    The operator may not read the DaemonSet, but every agent's pod has its selector and tolerations.
+    """
     if agents:
         spec = agents[0].get("spec") or {}
         labels = node["metadata"].get("labels") or {}
@@ -77,7 +84,7 @@ def _explain_missing_pod(node: _Object, agents: Sequence[_Object], namespace: st
                     "label the node, or change the chart's value agent.nodeSelector",
                 )
         for taint in (node.get("spec") or {}).get("taints") or ():
-            tolerated = any(_tolerates(each, taint) for each in spec.get("tolerations") or ())
+            tolerated = any(_tolerates(toleration, taint) for toleration in spec.get("tolerations") or ())
             if taint["effect"] in _REPELLING and not tolerated:
                 return Explanation(
                     f"no agent runs there: the node has the taint {taint['key']}:{taint['effect']}",

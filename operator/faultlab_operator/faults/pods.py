@@ -1,4 +1,4 @@
-"""Pods as faults need them: where they run, their address, and how an agent finds them. Pure."""
+"""Extracts from pod objects what faults need: the node, the addresses, and the reference for an agent."""
 
 import posixpath
 from collections.abc import Iterable, Mapping
@@ -22,16 +22,16 @@ COMPONENT = "app.kubernetes.io/component"
 
 @dataclass(frozen=True)
 class PodAt:
-    """A pod that has an address and a container."""
+    """A pod that has an address and a container, with what an agent needs to find it."""
 
     ref: PodRef
     node: str
     addresses: tuple[str, ...]
-    """One, or one of each family."""
+    """The pod's IP addresses: one, or one of each family."""
     runs: bool = True
     """False while the container waits to be restarted."""
     volumes: tuple[str, ...] = ()
-    """Where the container has writable volumes that belong to the pod and not to the node."""
+    """The mount paths of the container's writable volumes that belong to the pod and not to the node."""
     has_memory_limit: bool = False
     other_containers: tuple[tuple[str, PodRef], ...] = ()
     """The pod's other containers that have been started, each with its name."""
@@ -47,7 +47,7 @@ class ContainerChoice:
     among: tuple[str, ...]
     """The containers that a fault can hit in this pod. `name` is not one of them if the spec is wrong."""
     init_containers: tuple[str, ...] = ()
-    """With the native sidecars."""
+    """The names of the pod's init containers, including native sidecars."""
     ports: tuple[int, ...] = ()
     """The pod's ports to which clients connect, if the choice was left to the lab."""
 
@@ -63,7 +63,7 @@ def ways(source: Iterable[str], target: Iterable[str]) -> tuple[str, ...]:
 
 
 def protection(pod: Mapping[str, Any]) -> str:
-    """Why no fault of any kind may affect this pod; empty if faults may."""
+    """Returns why no fault of any kind may affect this pod, or an empty string if faults may."""
     metadata, spec = pod["metadata"], pod.get("spec") or {}
     if (metadata.get("labels") or {}).get(APP_NAME) in (AGENT_APP, "faultlab-operator"):
         return "is part of the lab, which has to heal faults"
@@ -77,8 +77,10 @@ def protection(pod: Mapping[str, Any]) -> str:
 
 
 def located(pod: Mapping[str, Any], container: str | None = None) -> PodAt | None:
-    """The place of this container, or of the pod's default one; None as long as the pod has no address or
-    the container has never been started."""
+    """Returns the location of the named container, or of the pod's default container.
+
+    Returns None if the pod has no address or has finished, or if the container has never been started.
+    """
     status = pod.get("status") or {}
     node = (pod.get("spec") or {}).get("nodeName")
     addresses = addresses_of(pod)
@@ -106,10 +108,12 @@ def located(pod: Mapping[str, Any], container: str | None = None) -> PodAt | Non
 
 
 def located_network(pod: Mapping[str, Any]) -> PodAt | None:
-    """The pod's place for whatever concerns its network, to which any of its containers leads. One that runs
-    is preferred."""
-    places = [at for name in (None, *container_names(pod)) if (at := located(pod, name)) is not None]
-    return next((at for at in places if at.runs), places[0] if places else None)
+    """Returns a location through which the pod's network can be reached, preferring a running container."""
+    candidates = (located(pod, name) for name in (None, *container_names(pod)))
+    locations = [location for location in candidates if location is not None]
+    if not locations:
+        return None
+    return next((location for location in locations if location.runs), locations[0])
 
 
 def _own_volumes(pod: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, ...]:
@@ -117,14 +121,14 @@ def _own_volumes(pod: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[
     own = {volume["name"] for volume in pod["spec"].get("volumes") or () if kinds & volume.keys()}
     mounts = container.get("volumeMounts") or ()
     return tuple(
-        posixpath.normpath(f"/{each['mountPath'].lstrip('/')}")
-        for each in mounts
-        if each["name"] in own and not each.get("readOnly")
+        posixpath.normpath(f"/{mount['mountPath'].lstrip('/')}")
+        for mount in mounts
+        if mount["name"] in own and not mount.get("readOnly")
     )
 
 
 def addresses_of(pod: Mapping[str, Any]) -> tuple[str, ...]:
-    """The pod's addresses; with two address families the cluster's first one is the first."""
+    """Returns the pod's IP addresses. With two address families, the cluster's primary family comes first."""
     status = pod.get("status") or {}
-    several = tuple(str(each["ip"]) for each in status.get("podIPs") or () if each.get("ip"))
-    return several or ((str(status["podIP"]),) if status.get("podIP") else ())
+    addresses = tuple(str(pod_ip["ip"]) for pod_ip in status.get("podIPs") or () if pod_ip.get("ip"))
+    return addresses or ((str(status["podIP"]),) if status.get("podIP") else ())

@@ -1,7 +1,7 @@
 """Checks before a fault on links that the cluster's network lets the probes prove it.
 
-Only a finding stops a fault. If an agent is slow or a pod cannot be entered, the fault begins, and its proof
-reports the problem.
+Only evidence of dropped probes stops a fault. If an agent is slow or a pod cannot be entered, the fault
+begins, and its proof reports the problem.
 """
 
 import asyncio
@@ -40,7 +40,7 @@ def pods_under_faults(faults: Iterable[FaultResource], namespace: str, now: date
 
 
 async def is_network_open(agents: Agents, scope: Scope, faulted: Collection[str], within_s: float) -> bool:
-    """Whether all probes arrive in time. Needs no targets, so it can run before a fault is due."""
+    """Returns whether all probes arrive in time. Needs no targets, so it can run before a fault is due."""
     pods = _probeable_pods(scope, faulted)
     edges = _sample_edges(pods, scope, pods)
     with suppress(AgentError, TimeoutError):
@@ -83,13 +83,18 @@ def _probeable_pods(scope: Scope, faulted: Collection[str]) -> dict[str, PodAt]:
 
 
 def _sample_edges(pods: Mapping[str, PodAt], scope: Scope, affected: Collection[str]) -> list[Edge]:
-    """Load pods do not talk to each other."""
+    """Returns all edges among a sample of the pods, except between load pods, which do not talk to each
+    other.
+    """
     pairs = permutations(_sample_pods(pods, scope, affected), 2)
     return [Edge(*pair) for pair in pairs if not set(pair).issubset(scope.load_pods)]
 
 
 def _sample_pods(pods: Mapping[str, PodAt], scope: Scope, affected: Collection[str]) -> list[str]:
-    """Prefers a pod of each workload, since policies select by label, and of each node, for the firewalls."""
+    """Chooses the pods to probe, affected pods first.
+
+    It prefers a pod of each workload, since policies select by label, and of each node, because of firewalls.
+    """
     names = sorted(pods, key=lambda name: (name not in affected, name))
     by_workload: dict[str, str] = {}
     by_node: dict[str, str] = {}
@@ -108,18 +113,24 @@ async def _find_dropped(agents: Agents, pods: Mapping[str, PodAt], edges: Sequen
             if silent:
                 silent = await _without_injections(agents, pods, silent)
             if silent:
-                silent &= set((await probe(agents, pods, (), {way.edge for way in silent})).silent)
+                silent &= set((await probe(agents, pods, (), {path.edge for path in silent})).silent)
         return sorted(silent)
     return []
 
 
 async def _without_injections(agents: Agents, pods: Mapping[str, PodAt], silent: set[Way]) -> set[Way]:
-    """Agents also know the faults that have no resource any more, and whose leases are still running."""
-    nodes = {pods[name].node for way in silent for name in way.edge}
-    answers = await asyncio.gather(*(agents.active(node) for node in nodes))
-    injected = {(state.pod.namespace, state.pod.name) for answer in answers for state in answer.injections}
+    """Returns the silent paths on which no agent has an injection at either end.
+
+    Agents also know the faults that have no resource any more, and whose leases are still running.
+    """
+    nodes: set[str] = set()
+    for path in silent:
+        nodes.update(pods[name].node for name in path.edge)
+    injected: set[tuple[str, str]] = set()
+    for response in await asyncio.gather(*map(agents.active, nodes)):
+        injected.update((state.pod.namespace, state.pod.name) for state in response.injections)
     faulted = {name for name, pod in pods.items() if (pod.ref.namespace, name) in injected}
-    return {way for way in silent if faulted.isdisjoint(way.edge)}
+    return {path for path in silent if faulted.isdisjoint(path.edge)}
 
 
 async def _find_proxies(agents: Agents, status: FaultStatus, pods: Mapping[str, PodAt]) -> str:

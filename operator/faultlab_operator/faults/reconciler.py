@@ -56,7 +56,7 @@ from faultlab_operator.services import Services
 log = logging.getLogger(__name__)
 
 SELECT_WINDOW_S = 30.0
-"""How long a fault waits for its system, its leader; then it counts as refused, and a run ends."""
+"""How long a fault waits for its system or its leader. Then it counts as refused, which ends a run."""
 TRY_AGAIN_S = 1.0
 """The interval at which a refused fault is tried again."""
 INJECT_WINDOW_S = 15.0
@@ -65,7 +65,10 @@ INJECT_WINDOW_S = 15.0
 Each attempt gets less than a second, so that the agent renews other leases in time. A busy node needs many.
 """
 PROVE_WINDOW_S = 3.0
-"""How long probes are repeated at once; then EffectObserved is False and they go on each second."""
+"""How long probes are repeated in quick succession.
+
+Then EffectObserved is False, and they continue each second.
+"""
 VERIFY_WINDOW_S = 10.0
 """How long probes are repeated after the heal; then HealVerified is False for good."""
 SOON_S = 0.1
@@ -77,11 +80,11 @@ MAX_PROBE_AHEAD_S = 5.0
 """How long before a fault is due the network may be checked for it."""
 LOOK_UP_EVERY_S = 2.0
 MEASUREMENTS_PER_S = 3
-"""Of all faults together. The agents keep totals, so reading them less often loses nothing."""
+"""The limit for all faults together. The agents keep totals, so reading them less often loses nothing."""
 
 
 class FaultReconciler:
-    """Reconciles faults of all kinds. One for the operator's life; `close` stops renewing leases."""
+    """Reconciles faults of all kinds. The operator has one instance, and `close` stops renewing leases."""
 
     def __init__(self, services: Services, agents: Agents) -> None:
         self._services = services
@@ -93,15 +96,15 @@ class FaultReconciler:
         self._continuity = Continuity(self._leases)
         self._gaps = Gaps(self._leases, services.clock, partial(self._probe, active=False))
         self._announced: set[tuple[str, str]] = set()
-        """(fault, pod's uid) for which the pod has its Event."""
+        """The (fault id, pod uid) pairs for which an Event was posted on the pod."""
         self._proven: dict[str, frozenset[str]] = {}
         """The containers among which a fault was last proven."""
         self._measured_at: dict[str, float] = {}
         self._looked_up_at: dict[str, float] = {}
         self._listed: dict[str, list[Object]] = {}
-        """The Services by which a fault that follows a role chooses containers; read once."""
+        """The Services by which each fault that follows a role chooses containers. They are read once."""
         self._network_open: dict[str, bool] = {}
-        """What the probes found while each fault waited for its time."""
+        """Whether the probes passed while each fault waited for its start time."""
         self._posting: set[asyncio.Task[None]] = set()
         services.cache.listen(self._on_change)
 
@@ -174,24 +177,31 @@ class FaultReconciler:
         return None if wait_s is None else min(wait_s, SCHEDULE_POLL_S)
 
     def _on_change(self, key: Key, _before: Object | None, now: Object | None) -> None:
-        """A pod that restarted under a fault is put under it at once; a deleted fault heals at once."""
+        """Syncs the leases soon, so that a restarted pod comes under its fault, and a deleted fault heals, at
+        once.
+        """
         matters = (key.kind == "Pod" and self._any_wanted()) or (key.kind in FAULTS and now is None)
         if matters and not self._access_unknown():
             self._leases.sync_soon()
 
     def _access_unknown(self) -> bool:
-        """Until the policy has been looked up, a sync would undo the permitted faults across namespaces."""
+        """Returns whether a fault needs authorization although the admission policies have not been read yet.
+
+        A sync would then undo the permitted faults across namespaces.
+        """
         return not self._access.loaded and any(map(needs_check, self._faults.all()))
 
     def _forget_gone(self) -> None:
         known = {fault.id for fault in self._faults.all()}
         self._continuity.forget(known)
-        self._announced = {each for each in self._announced if each[0] in known}
+        self._announced = {fault_and_pod for fault_and_pod in self._announced if fault_and_pod[0] in known}
         self._leases.forget(known)
         self._measured_at = {fault: at for fault, at in self._measured_at.items() if fault in known}
         self._looked_up_at = {fault: at for fault, at in self._looked_up_at.items() if fault in known}
-        self._listed = {fault: found for fault, found in self._listed.items() if fault in known}
-        self._network_open = {fault: found for fault, found in self._network_open.items() if fault in known}
+        self._listed = {fault: services for fault, services in self._listed.items() if fault in known}
+        self._network_open = {
+            fault: is_open for fault, is_open in self._network_open.items() if fault in known
+        }
         self._proven = {fault: pods for fault, pods in self._proven.items() if fault in known}
 
     def _any_wanted(self) -> bool:
@@ -248,7 +258,7 @@ class FaultReconciler:
             self._continuity.note_choice(fault, self._services.cache)
             write.condition("Selected", True, "Chosen", kind.describe(fault))
             await write.save("Selected", kind.describe(fault))
-        if all(each.id != fault.id for each in self._faults.all()):
+        if all(known.id != fault.id for known in self._faults.all()):
             return 0.0  # Deleted meanwhile; one of the same name is another fault.
         if kind.api is not None:
             return 0.0  # It cannot be undone, so the next pass acts on the choice as it was stored.
@@ -264,7 +274,7 @@ class FaultReconciler:
                 self._network_open[fault.id] = await is_network_open(self._agents, scope, faulted, wait_s)
 
     async def _check_network(self, fault: FaultResource, chosen: FaultStatus) -> str:
-        """See `check_network`. Raises Refusal and NotYet."""
+        """Runs `check_network` for a fault on links, and returns its warning. Raises Refusal and NotYet."""
         if not FAULTS[fault.kind_name].probes_links:
             return ""
         scope = find_scope(fault, self._services.cache)
@@ -305,6 +315,7 @@ class FaultReconciler:
         return await self._prove(fault, write)
 
     async def _injection_fails(self, write: Writer, problem: str) -> float | None:
+        """Retries an injection that the agents have not confirmed, or gives up once its time is over."""
         selected_at = write.since("Selected")
         assert selected_at is not None
         window_s = INJECT_WINDOW_S + FAULTS[write.fault.kind_name].start_up_s
@@ -321,6 +332,9 @@ class FaultReconciler:
         return None
 
     async def _prove(self, fault: FaultResource, write: Writer) -> float | None:
+        """Probes the fault's effect, records the result in `EffectObserved`, and returns the time to the next
+        pass.
+        """
         status = fault.status
         assert status.injected_at is not None
         containers = self._containers(fault)
@@ -347,14 +361,14 @@ class FaultReconciler:
             write.condition("EffectObserved", None, "Probing", proof.said)
             await write.save()
             return SOON_S
-        is_news = not status.is_false("EffectObserved")
+        is_first_failure = not status.is_false("EffectObserved")
         write.condition("EffectObserved", False, "ProbesDisagree", proof.said)
         status.message = proof.said[:1024]
-        await write.save("EffectNotObserved" if is_news else "", proof.said, warning=True)
+        await write.save("EffectNotObserved" if is_first_failure else "", proof.said, warning=True)
         return min(1.0, self._next_pass_in(fault))
 
     async def _hold(self, fault: FaultResource, write: Writer) -> float | None:
-        """Leases are renewed elsewhere: this tracks what changes while the fault is active."""
+        """Tracks what changes while the fault is active. Its leases are renewed elsewhere."""
         if change_due_in(fault, self._services.clock.now()) <= 0:
             if fault.status.lifted:
                 self._continuity.note_resumption(fault)
@@ -396,7 +410,7 @@ class FaultReconciler:
             await self._continuity.note_escape(fault, write, self._faults.all(), self._services)
         if not changing or not fault.status.observed_at:
             return False
-        return bool(changing - {name for name, at in self._pods_of(fault).items() if at.runs})
+        return bool(changing - {name for name, pod in self._pods_of(fault).items() if pod.runs})
 
     def _announce(self, fault: FaultResource, write: Writer) -> None:
         """Posts an Event on each affected pod, whose owner may not be able to see the fault itself."""
@@ -423,7 +437,7 @@ class FaultReconciler:
             await write.save("ContainerRestarted", message, warning=True)
 
     async def _note_restarts(self, fault: FaultResource, write: Writer) -> None:
-        """The effect on a restarted pod has to be proven again."""
+        """Resets the proof if an affected container was restarted, so that the effect is proven again."""
         containers = self._containers(fault)
         if self._proven.setdefault(fault.id, containers) != containers and fault.status.is_true(
             "EffectObserved"
@@ -433,7 +447,7 @@ class FaultReconciler:
             await self._leases.settle(fault.id, self._leases.nodes_of(fault.id), AGENT_WAIT_S)
 
     def _containers(self, fault: FaultResource) -> frozenset[str]:
-        return frozenset(at.ref.container_id for at in self._pods_of(fault).values())
+        return frozenset(pod.ref.container_id for pod in self._pods_of(fault).values())
 
     async def _follow(self, fault: FaultResource, write: Writer) -> bool:
         """Moves the fault to the pods that now have its role. Returns whether it moved."""
@@ -467,9 +481,9 @@ class FaultReconciler:
             self._measured_at[fault.id] = self._services.clock.monotonic()
             with contextlib.suppress(AgentError, NotYet, Refusal):
                 await measure(self._agents, fault, find_scope(fault, self._services.cache))
-            if (found := fault.interruption) and not fault.status.is_true("Interrupted"):
-                write.condition("Interrupted", True, *found)
-                await write.save("Interrupted", found.message, warning=True)
+            if (interruption := fault.interruption) and not fault.status.is_true("Interrupted"):
+                write.condition("Interrupted", True, *interruption)
+                await write.save("Interrupted", interruption.message, warning=True)
 
     async def _look_up(self, fault: FaultResource) -> None:
         """Updates what the kind has looked up; the previous answers stay if it fails."""
@@ -488,12 +502,11 @@ class FaultReconciler:
         if write.since("Healed") is None:
             await self._measure(fault, write)
         self._leases.sync()
-        nodes = [
-            self._leases.node(name) for name in sorted({at.node for at in self._pods_of(fault).values()})
-        ]
+        node_names = sorted({pod.node for pod in self._pods_of(fault).values()})
+        nodes = [self._leases.node(name) for name in node_names]
         late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
-        now = self._services.clock
-        if any(lease.free_at() > now.monotonic() for lease in late):
+        clock = self._services.clock
+        if any(lease.free_at() > clock.monotonic() for lease in late):
             write.condition("Healed", None, "Healing", _problem(fault.id, nodes, late))
             await write.save()
             return SOON_S
@@ -501,13 +514,13 @@ class FaultReconciler:
             await self._measure(fault, write)
         await self._continuity.note_early_end(fault, write, nodes)
         status = fault.status
-        status.healed_at = rfc3339(now.now())
+        status.healed_at = rfc3339(clock.now())
         status.vouched_until = None
         if not status.injected_at:
             write.condition("Injected", False, "Cancelled", "ended before it was injected")
-        how = "its lease ended" if late else "every agent removed it"
-        write.condition("Healed", True, "LeaseEnded" if late else "Removed", how)
-        await write.save("Healed", f"healed {status.shown}: {how}")
+        cause = "its lease ended" if late else "every agent removed it"
+        write.condition("Healed", True, "LeaseEnded" if late else "Removed", cause)
+        await write.save("Healed", f"healed {status.shown}: {cause}")
         return await self._verify_heal(fault, write)
 
     async def _verify_heal(self, fault: FaultResource, write: Writer) -> float | None:
@@ -534,11 +547,13 @@ class FaultReconciler:
             return Proof(False, str(error))
 
     def _next_pass_in(self, fault: FaultResource) -> float:
-        """Seconds until the heal, the next flap or the next poll."""
+        """Returns the seconds until the heal, the next flap or the next poll, whichever comes first."""
         assert fault.status.heals_at is not None
         now = self._services.clock.now()
-        left = min((parse_rfc3339(fault.status.heals_at) - now).total_seconds(), change_due_in(fault, now))
-        return max(0.0, min(left, FOLLOW_S if fault.spec.follows else HOLD_S))
+        remaining_s = min(
+            (parse_rfc3339(fault.status.heals_at) - now).total_seconds(), change_due_in(fault, now)
+        )
+        return max(0.0, min(remaining_s, FOLLOW_S if fault.spec.follows else HOLD_S))
 
 
 def _problem(fault: str, nodes: list[NodeLease], late: list[NodeLease]) -> str:

@@ -124,7 +124,7 @@ class FaultSpec(_InOrder):
     )
 
     def aim(self, side: Side | None) -> Side | None:
-        """Applies the spec's `mode` and `value` to the fault's main side, unless that has its own."""
+        """Applies the spec's `mode` and `value` to the fault's main side, unless the side has a mode."""
         if self.mode is None or (side is not None and side.mode is not None):
             return side
         how_many = {"mode": self.mode, "value": self.value, "rounding": self.rounding}
@@ -147,17 +147,17 @@ class FaultSpec(_InOrder):
 
     @property
     def triggered(self) -> bool:
-        """Whether injecting only arms the fault: it begins later, and its proof says when."""
+        """Whether injecting only arms the fault, which begins later at a time that its proof reports."""
         return False
 
     @property
     def cycle(self) -> tuple[Duration, Duration] | None:
-        """For a fault that flaps: how long it acts, and how long it is lifted, in turns."""
+        """How long a flapping fault alternately acts and is lifted. None if it does not flap."""
         return None
 
     @property
     def on_links(self) -> bool:
-        """Whether it acts on its pods' network, which all containers of a pod share."""
+        """Whether the fault acts on its pods' network, which all containers of a pod share."""
         return False
 
     @property
@@ -167,7 +167,10 @@ class FaultSpec(_InOrder):
 
     @property
     def restart_cause(self) -> str:
-        """Explains a container's restart under this fault; empty if the fault should not cause one."""
+        """The likely cause of a container's restart under this fault.
+
+        Empty if the fault should not cause one.
+        """
         return ""
 
     @property
@@ -212,7 +215,7 @@ class ContainerSpec(TargetedSpec):
 
 
 MAX_TRACKED: Final = 264
-"""Most pods, and most containers, that a fault's status lists."""
+"""The maximum number of pods, and of containers, that a fault's status lists."""
 
 MAX_SERVICES: Final = 32
 MAX_GAPS: Final = 256
@@ -340,12 +343,12 @@ class FaultStatus(_InOrder, Status):
 
     @property
     def shown(self) -> str:
-        """A short summary of the selection."""
+        """The chosen targets as a short text for messages."""
         raise NotImplementedError
 
     @property
     def lifted(self) -> bool:
-        """Whether it is in a gap."""
+        """Whether the fault is currently lifted, because it is paused or flaps."""
         return bool(self.gaps) and self.gaps[-1].ended_at is None
 
     @property
@@ -355,12 +358,12 @@ class FaultStatus(_InOrder, Status):
 
     @property
     def degraded(self) -> tuple[CutEdge, ...]:
-        """The edges over which packets pass late, damaged or only in part."""
+        """The edges over which packets pass late or damaged, or are partly lost."""
         return ()
 
     @property
     def external_networks(self) -> tuple[str, ...]:
-        """The addresses and ranges outside the cluster whose traffic it affects."""
+        """The addresses and ranges outside the cluster whose traffic the fault affects."""
         return ()
 
     @property
@@ -385,7 +388,7 @@ class FaultStatus(_InOrder, Status):
 
     @property
     def container_names(self) -> dict[str, str]:
-        """The container that it hits, by the name of each target that has several."""
+        """The name of the container that the fault hits, for each target that has several."""
         return {}
 
     @property
@@ -394,15 +397,15 @@ class FaultStatus(_InOrder, Status):
         return {}
 
     def condition(self, name: str) -> Condition:
-        """The condition of this type; Unknown, without a reason, if it was never set."""
-        found = next((each for each in self.conditions if each.type == name), None)
+        """Returns the condition of this type. If it was never set, it is Unknown and has no reason."""
+        found = next((condition for condition in self.conditions if condition.type == name), None)
         return found or Condition(type=name, status="Unknown", reason="")
 
     def is_true(self, name: str) -> bool:
-        return any(each.type == name and each.status == "True" for each in self.conditions)
+        return any(condition.type == name and condition.status == "True" for condition in self.conditions)
 
     def is_false(self, name: str) -> bool:
-        return any(each.type == name and each.status == "False" for each in self.conditions)
+        return any(condition.type == name and condition.status == "False" for condition in self.conditions)
 
 
 class TargetedStatus(FaultStatus):
@@ -429,32 +432,43 @@ class ContainerStatus(TargetedStatus):
 
     @property
     def container_names(self) -> dict[str, str]:
-        return {each.pod: each.name for each in self.target_containers}
+        return {container.pod: container.name for container in self.target_containers}
 
     @property
     def spared_containers(self) -> dict[str, tuple[str, ...]]:
-        return {each.pod: tuple(each.others) for each in self.target_containers if each.ports}
+        return {
+            container.pod: tuple(container.others) for container in self.target_containers if container.ports
+        }
 
     @property
     def shown(self) -> str:
         return ", ".join(with_containers(self.targets, self.container_names))
 
     def shared_with(self, other: "ContainerStatus") -> list[str]:
-        """The targets in which both faults hit the same container, as messages name them."""
-        mine, theirs = self.container_names, other.container_names
-        both = sorted(set(self.targets) & set(other.targets))
-        return with_containers([pod for pod in both if mine.get(pod) == theirs.get(pod)], mine)
+        """Returns the targets in which both faults hit the same container, formatted for messages."""
+        own_containers, other_containers = self.container_names, other.container_names
+        common_pods = sorted(set(self.targets) & set(other.targets))
+        return with_containers(
+            [pod for pod in common_pods if own_containers.get(pod) == other_containers.get(pod)],
+            own_containers,
+        )
 
 
 CHOSEN: Final = Column("Effect", ".status.does", description="Its effect and targets.")
-"""Lists have no column of their own: kubectl would show them as JSON."""
+"""The column that describes the chosen targets.
+
+A list cannot be a column, as kubectl would show it as JSON.
+"""
 
 
 UNCHANGED: Final = "self.spec == oldSelf.spec"
 
 
 def _unchanged_but_paused(spec: type[FaultSpec]) -> str:
-    """CEL cannot leave a field out of a comparison, so this compares all the others."""
+    """Returns the CEL rule that only `paused` may change in the spec.
+
+    CEL cannot leave a field out of a comparison, so the rule compares all the other fields.
+    """
     names = [field.alias or name for name, field in spec.model_fields.items() if name != "paused"]
     same = "(has(self.spec.X) ? has(oldSelf.spec.X) && self.spec.X == oldSelf.spec.X : !has(oldSelf.spec.X))"
     return f"{UNCHANGED} ? true : {' && '.join(same.replace('X', name) for name in names)}"
@@ -468,7 +482,7 @@ class Interruption(NamedTuple):
 
 
 class FaultResource(Resource):
-    """A resource that is a fault."""
+    """The base of all fault resources."""
 
     columns: ClassVar[tuple[Column, ...]] = (
         Column("Injected", '.status.conditions[?(@.type=="Injected")].status'),
@@ -518,12 +532,12 @@ class FaultResource(Resource):
 
     @property
     def target_namespace(self) -> str:
-        """The namespace of the pods that it affects."""
+        """The namespace of the pods that the fault affects."""
         return self.status.namespace or self.metadata.namespace
 
     @property
     def refutation(self) -> str:
-        """A finding that shows for good that the fault missed, whatever was proven before; usually empty."""
+        """Evidence that the fault missed its target, which overrides any earlier proof. Usually empty."""
         return ""
 
     @property
@@ -538,11 +552,11 @@ class FaultResource(Resource):
 
     @property
     def scenario(self) -> Owner | None:
-        """The Scenario that created it, if any."""
+        """The Scenario that created the fault, if any."""
         return next((owner for owner in self.metadata.owner_references if owner.kind == "Scenario"), None)
 
     @property
     def id(self) -> str:
-        """Unique in the cluster and stable during a round: agents know the fault by it."""
+        """The id by which agents know the fault. It is unique in the cluster and stable during a round."""
         round_ = f"/{self.status.round}" if self.status.round else ""
         return f"{self.metadata.namespace}/{self.metadata.name}/{self.metadata.uid}{round_}"

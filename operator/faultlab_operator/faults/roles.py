@@ -1,4 +1,4 @@
-"""Resolves names, roles, labels and modes to members. Pure: where several fit, the seed chooses."""
+"""Resolves names, roles, labels and modes to members. Where several fit, the seed chooses. Does no I/O."""
 
 import difflib
 import math
@@ -22,7 +22,7 @@ from faultlab_operator.faults.resource import (
 from faultlab_operator.faults.selectors import MAX_CONTAINERS, MAX_PORTS, TargetContainer
 
 MOST: Final = 16
-"""The most members in whose processes one fault can act: an agent traces no more."""
+"""The maximum number of members in whose processes one fault can act, because an agent traces no more."""
 
 
 def choose_targets(spec: TargetedSpec, status: TargetedStatus, scope: Scope, most: int = MOST) -> None:
@@ -40,10 +40,12 @@ def choose_targets(spec: TargetedSpec, status: TargetedStatus, scope: Scope, mos
 
 
 def choose_containers(spec: ContainerSpec, status: ContainerStatus, scope: Scope) -> None:
-    """Writes the targets and their containers into the status. Raises Refusal for a container that a target
-    does not have."""
+    """Writes the targets and their containers into the status.
+
+    Raises Refusal for a container that a target does not have.
+    """
     choose_targets(spec, status, scope)
-    chosen = {each.pod: each for each in status.target_containers}
+    chosen = {container.pod: container for container in status.target_containers}
     for pod in status.targets:
         choice = scope.containers.get(pod)
         if choice is None or pod in chosen:
@@ -64,9 +66,10 @@ def _no_such_container(pod: str, choice: ContainerChoice) -> Refusal:
 
 
 def members_of(side: Side | None, members: Members, choose: random.Random) -> list[str]:
-    """The members that a side names, or that have its role; none where there is no side.
+    """Returns the members that a side selects by name, labels or role. Without a side, it returns none.
 
-    Raises Refusal for a name that no member has, or a role or part, and NotYet for a role while nobody leads.
+    Raises Refusal for a name, role or `part` that no member has, and NotYet for a role that needs a leader
+    while there is none.
     """
     if side is None:
         return []
@@ -82,36 +85,37 @@ def members_of(side: Side | None, members: Members, choose: random.Random) -> li
 
 
 def possible_members(side: Side | None, members: Members) -> list[str]:
-    """All members that the side may come to mean, whoever leads by then. Raises Refusal."""
+    """Returns all members that the side may select later, whoever leads by then. Raises Refusal."""
     if side is None:
         return []
     return list(members.names) if side.role in LED else _candidates(side, members)
 
 
 def _busiest(candidates: list[str], members: Members, choose: random.Random) -> str:
-    """If all are idle, any of them will do."""
+    """Returns the candidate with the most traffic, or a random one if all are idle."""
     if members.by_traffic is None:
         raise Refusal("NodeCannot", "mode: busiest needs the traffic of real pods: write mode: one")
     return next((name for name in members.by_traffic if name in candidates), choose.choice(candidates))
 
 
 def _count(side: Side, candidates: int, choose: random.Random) -> int:
-    """How many of the candidates the side's mode selects."""
+    """Returns how many of the candidates the side's mode selects."""
     if side.mode in (None, "all"):
         return candidates
     value = int(side.value or 1)
     if side.mode in ("one", "fixed"):
         return min(value, candidates)
-    most = (math.ceil if side.rounding == "up" else math.floor)(candidates * value / 100)
-    if not most:
+    max_count = (math.ceil if side.rounding == "up" else math.floor)(candidates * value / 100)
+    if not max_count:
         raise Refusal(
             "NothingSelected",
             f"{value} % of {candidates} members is less than one: write a larger value, or mode: one",
         )
-    return most if side.mode == "fixed-percent" else choose.randint(1, most)
+    return max_count if side.mode == "fixed-percent" else choose.randint(1, max_count)
 
 
 def _candidates(side: Side, members: Members) -> list[str]:
+    """Returns the members that match the side, before its mode narrows them. Raises Refusal or NotYet."""
     if side.members is not None:
         unknown = sorted(set(side.members) - set(members.names))
         if unknown:
@@ -149,7 +153,10 @@ def _labelled(wanted: Mapping[str, str], members: Members) -> list[str]:
     found = [name for name in members.names if wanted.items() <= members.labels.get(name, {}).items()]
     if found:
         return found
-    pairs = sorted({pair for labels in members.labels.values() for pair in labels.items()})
+    all_pairs: set[tuple[str, str]] = set()
+    for labels in members.labels.values():
+        all_pairs.update(labels.items())
+    pairs = sorted(all_pairs)
     known = [pair for pair in pairs if pair[0] in wanted] or pairs
     advice = ", ".join(f"{key}: {value}" for key, value in known[:MOST])
     raise Refusal(
@@ -160,34 +167,34 @@ def _labelled(wanted: Mapping[str, str], members: Members) -> list[str]:
 
 
 def _placed(side: Side, members: Members) -> list[str]:
-    """Returns the members in the side's part that have its role, or any role if it names none."""
+    """Returns the members in `side.part` that have the side's role, or all of them for the role `any`."""
     places = members.places
     parts = dict.fromkeys(place.part for place in places.values() if place.part is not None)
     if side.part is not None and side.part not in parts:
         known = f"write one of {', '.join(parts)}" if parts else "this system has none, leave part out"
         raise Refusal("NoSuchPart", f"there is no part {side.part}: {known}")
-    inside = list(members.names)
+    in_part = list(members.names)
     if side.part is not None:
-        inside = [name for name in inside if name in places and places[name].part == side.part]
+        in_part = [name for name in in_part if name in places and places[name].part == side.part]
     if side.role == "any":
-        return inside
-    fitting = [name for name in inside if name in places and places[name].role == side.role]
-    if not fitting:
-        roles = dict.fromkeys(places[name].role for name in inside if name in places)
+        return in_part
+    with_role = [name for name in in_part if name in places and places[name].role == side.role]
+    if not with_role:
+        roles = dict.fromkeys(places[name].role for name in in_part if name in places)
         known = ", ".join([*roles, "any"] if roles else [*LED, "any"])
         raise Refusal("NoSuchRole", f"no member has role {side.role}: write one of {known}")
-    return fitting
+    return with_role
 
 
 def _led_by_part(side: Side, members: Members) -> list[str]:
-    """Resolves leader and follower in a system that has a leader for each part."""
-    inside = _placed(side.model_copy(update={"role": "any"}), members)
-    leaders = [name for name in inside if name in members.places and members.places[name].leads]
+    """Resolves the roles leader and follower in a system in which each `part` has a leader of its own."""
+    in_part = _placed(side.model_copy(update={"role": "any"}), members)
+    leaders = [name for name in in_part if name in members.places and members.places[name].leads]
     where = side.part or "the system"
     if not leaders:
         raise NotYet("NoLeader", f"role {side.role} cannot be resolved: nobody leads {where} at the moment")
     if side.role != "leader":
-        if followers := [name for name in inside if name in members.places and name not in leaders]:
+        if followers := [name for name in in_part if name in members.places and name not in leaders]:
             return followers
         raise Refusal("NoSuchRole", f"{where} has no followers: write role: leader")
     if side.mode is not None:

@@ -1,4 +1,4 @@
-"""Decides when the rounds of a fault with `schedule` or `repeat` begin. Pure."""
+"""Decides when the rounds of a fault with `schedule` or `repeat` begin. Does no I/O."""
 
 from datetime import datetime, timedelta
 from typing import Final
@@ -25,7 +25,7 @@ _MACROS: Final = {
 
 
 def next_time(schedule: str, after: datetime, origin: datetime) -> datetime:
-    """The schedule's first time after `after`; `@every` counts from `origin`. Raises Refusal."""
+    """Returns the schedule's first time after `after`. `@every` counts from `origin`. Raises Refusal."""
     try:
         if not schedule.startswith("@every "):
             return next(CronSim(_MACROS.get(schedule, schedule), after))
@@ -42,14 +42,14 @@ def next_time(schedule: str, after: datetime, origin: datetime) -> datetime:
 
 
 def awaits_round(fault: FaultResource) -> bool:
-    """Whether no round is under way and another is to come. None follows a heal that failed."""
+    """Returns whether no round is under way and another is to come. No round follows a heal that failed."""
     spec, status = fault.spec, fault.status
     if (spec.schedule is None and spec.repeat is None) or spec.dry_run or heal_asked(fault):
         return False
     if status.round is None:
         return True
-    over = bool(status.heal_verified_at) or status.is_false("Injected")
-    return over and (spec.repeat is None or status.round < spec.repeat.times)
+    is_round_over = bool(status.heal_verified_at) or status.is_false("Injected")
+    return is_round_over and (spec.repeat is None or status.round < spec.repeat.times)
 
 
 def advance(fault: FaultResource, now: datetime) -> float | None:

@@ -23,14 +23,17 @@ from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 
 def find_scope(fault: FaultResource, cache: Cache) -> Scope:
-    """Raises Refusal where chaos is not allowed or the selector is wrong, NotYet where nothing matches."""
+    """Resolves the fault's selector to one system and its pods.
+
+    Raises Refusal if faults are not allowed or the selector is wrong, and NotYet if nothing matches.
+    """
     selector = fault.spec.selector
     if selector is None:
         raise Refusal("NoSelector", f"write spec.selector: {BY_SYSTEM}")
-    own = fault.metadata.namespace
+    own_namespace = fault.metadata.namespace
     if selector.system is not None:
-        check_namespace(own, cache)
-        system = Key(selector.system.kind, own, selector.system.name)
+        check_namespace(own_namespace, cache)
+        system = Key(selector.system.kind, own_namespace, selector.system.name)
         return _scope(fault, system, _system_members(system, cache), cache)
     labels = dict(selector.label_selectors or {})
     if not labels:
@@ -38,7 +41,7 @@ def find_scope(fault: FaultResource, cache: Cache) -> Scope:
             "SelectsEverything",
             f"empty labelSelectors match every pod: write at least one label, or selector: {BY_SYSTEM}",
         )
-    namespaces = selector.namespaces or [own]
+    namespaces = selector.namespaces or [own_namespace]
     for namespace in namespaces:
         check_namespace(namespace, cache)
     found = _own_members(labels, namespaces, cache) or _external_members(labels, namespaces, cache)
@@ -49,31 +52,36 @@ def find_scope(fault: FaultResource, cache: Cache) -> Scope:
 
 
 def place_pods(fault: FaultResource, names: Iterable[str], namespace: str, cache: Cache) -> dict[str, PodAt]:
-    """Returns the locations of the running pods, by name, each at the container that the fault has chosen.
-    Protected pods are left out."""
+    """Returns the locations of the named pods, by name, each at the container that the fault has chosen.
+
+    Pods that are protected, or have no location yet, are left out.
+    """
     named = fault.spec.container if isinstance(fault.spec, ContainerSpec) else None
     chosen = fault.status.container_names
-    places = {}
+    locations: dict[str, PodAt] = {}
     for name in names:
         pod = cache.get("Pod", namespace, name)
         if pod is None or protection(pod):
             continue
-        at = located_network(pod) if fault.spec.on_links else located(pod, chosen.get(name, named))
-        if at is not None:
-            places[name] = at
-    return places
+        location = located_network(pod) if fault.spec.on_links else located(pod, chosen.get(name, named))
+        if location is not None:
+            locations[name] = location
+    return locations
 
 
 def with_container_choices(
     fault: FaultResource, scope: Scope, cache: Cache, services: Sequence[Mapping[str, Any]]
 ) -> Scope:
-    """Adds which container the fault would hit in each member, given the namespace's Services. A container
-    that is in the fault's status stays."""
+    """Returns the scope with the container that the fault would hit in each member.
+
+    `services` are the namespace's Services. A container that is already in the fault's status stays chosen.
+    """
     if not isinstance(fault.spec, ContainerSpec):
         return scope
     manifest = cache.get(*scope.system)
     client = None if manifest is None else SYSTEMS[scope.system.kind].topology.client_port(manifest)
-    choices, places = {}, dict(scope.pods)
+    choices: dict[str, ContainerChoice] = {}
+    locations = dict(scope.pods)
     for member in scope.members:
         pod = cache.get("Pod", scope.system.namespace, member)
         if pod is None:
@@ -82,13 +90,13 @@ def with_container_choices(
         choice = choices[member] = ContainerChoice(
             named or serving_container(pod, services, client),
             container_names(pod),
-            tuple(each["name"] for each in pod["spec"].get("initContainers") or ()),
+            tuple(container["name"] for container in pod["spec"].get("initContainers") or ()),
             () if named else serving_ports(pod, services, client),
         )
-        places.pop(member, None)
-        if not protection(pod) and (at := located(pod, choice.name)) is not None:
-            places[member] = at
-    return replace(scope, pods=places, containers=choices)
+        locations.pop(member, None)
+        if not protection(pod) and (location := located(pod, choice.name)) is not None:
+            locations[member] = location
+    return replace(scope, pods=locations, containers=choices)
 
 
 def in_words(labels: Mapping[str, str]) -> str:
@@ -101,16 +109,16 @@ def _scope(fault: FaultResource, system: Key, members: tuple[str, ...], cache: C
     pods = place_pods(fault, (*members, *load_pods), system.namespace, cache)
     manifest = cache.get(*system)
     places = {} if manifest is None else SYSTEMS[system.kind].topology.places(manifest)
-    own = {name: places[name] for name in members if name in places}
+    member_places = {name: places[name] for name in members if name in places}
     found = {name: cache.get("Pod", system.namespace, name) for name in members}
     labels = {name: pod["metadata"].get("labels") or {} for name, pod in found.items() if pod is not None}
     owners = {} if manifest is None else SYSTEMS[system.kind].topology.workloads(manifest)
     workloads = {name: workload.name for name, workload in owners.items()}
-    return Scope(system, members, load_pods, pods, places=own, labels=labels, workloads=workloads)
+    return Scope(system, members, load_pods, pods, places=member_places, labels=labels, workloads=workloads)
 
 
 def check_namespace(namespace: str, cache: Cache) -> None:
-    """Raises Refusal where nobody has allowed faults."""
+    """Raises Refusal unless the namespace has the label that allows faults."""
     known = cache.get("Namespace", "", namespace)
     labels = {} if known is None else known["metadata"].get("labels") or {}
     if labels.get(CHAOS) != "enabled":
@@ -132,7 +140,7 @@ def _system_members(system: Key, cache: Cache) -> tuple[str, ...]:
 
 
 def _own_members(labels: dict[str, str], namespaces: Sequence[str], cache: Cache) -> dict[Key, set[str]]:
-    """The members that have the labels, by system, among the pods that the lab has made."""
+    """Returns the members that have the labels, by system, among the pods that the lab has made."""
     found: dict[Key, set[str]] = {}
     for namespace in namespaces:
         for pod in cache.list("Pod", namespace, {**labels, COMPONENT: "member"}):
@@ -142,8 +150,11 @@ def _own_members(labels: dict[str, str], namespaces: Sequence[str], cache: Cache
 
 
 def _external_members(labels: dict[str, str], namespaces: Sequence[str], cache: Cache) -> dict[Key, set[str]]:
-    """The same among other pods. These can be in several systems, such as a database that is also part of a
-    service: if systems have them all, the result has only the largest, which has the most links."""
+    """Returns the members that have the labels, by system, among the pods that the lab has not made.
+
+    Such a pod can be in several systems, such as a database that also belongs to a service. If some systems
+    contain all the matching pods, the result has only the largest, which has the most links.
+    """
     found: dict[Key, set[str]] = {}
     sizes: dict[Key, int] = {}
     for namespace in namespaces:
@@ -153,7 +164,7 @@ def _external_members(labels: dict[str, str], namespaces: Sequence[str], cache: 
             members = SYSTEMS[system.kind].topology.members(manifest)
             if matching := labelled.intersection(members):
                 found[system], sizes[system] = matching, len(members)
-    for system in sorted(found, key=lambda each: (-sizes[each], each)):
+    for system in sorted(found, key=lambda candidate: (-sizes[candidate], candidate)):
         if all(other.namespace == system.namespace and found[other] <= found[system] for other in found):
             return {system: found[system]}
     return found
@@ -166,7 +177,9 @@ def _only_system(systems: Collection[Key], labels: dict[str, str]) -> Key:
     if not others:
         return first
     namesakes = len({(system.namespace, system.name) for system in systems}) < len(systems)
-    names = ", ".join(str(each) if namesakes else f"{each.namespace}/{each.name}" for each in sorted(systems))
+    names = ", ".join(
+        str(system) if namesakes else f"{system.namespace}/{system.name}" for system in sorted(systems)
+    )
     advice = f"add a label that only one has, such as {SYSTEM_KIND if namesakes else SYSTEM_NAME}"
     if first.kind == EXTERNAL_SYSTEM_KIND:
         advice = f"add a label that only one has, or declare one {EXTERNAL_SYSTEM_KIND} with all these pods"
@@ -182,8 +195,8 @@ def _system_of(pod: Mapping[str, Any]) -> Key:
 
 
 def _load_pods(system: Key, cache: Cache) -> tuple[str, ...]:
-    """The pods that load the system, by the LoadTests that name it: their names are fixed."""
-    loads = []
+    """Returns the pod names of the LoadTests that target the system. These names are fixed."""
+    loads: list[str] = []
     for load in cache.list("LoadTest", system.namespace):
         loaded = (load.get("spec") or {}).get("system") or {}
         if (loaded.get("kind"), loaded.get("name")) == (system.kind, system.name):

@@ -1,5 +1,6 @@
-"""The parts of a fault's spec and status that say which pods, members and containers it is aimed at."""
+"""The fields of a fault's spec and status that say which pods, members and containers it targets."""
 
+from itertools import chain
 from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
@@ -19,15 +20,12 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.reference import SystemReference
 
 LED: Final = ("leader", "follower", "followers")
-"""Roles that only members with a leader have; they move."""
+"""The roles that exist only in a system with a leader, and that move with the leadership."""
 
 
 def _roles() -> tuple[str, ...]:
-    return (
-        *LED,
-        "any",
-        *dict.fromkeys(role for system in SYSTEMS.values() for role in system.topology.roles),
-    )
+    system_roles = chain.from_iterable(system.topology.roles for system in SYSTEMS.values())
+    return (*LED, "any", *dict.fromkeys(system_roles))
 
 
 Role = Annotated[str, OneOf(_roles)]
@@ -184,7 +182,7 @@ class StillServing(Model):
     others: list[ContainerName] = Field(max_length=MAX_CONTAINERS, description="All that were not hit.")
 
     def in_words(self, done: str = "the only one under the fault") -> str:
-        """`done` is what happened to the container that was hit."""
+        """Describes the finding, with advice. `done` says what happened to the container that was hit."""
         return (
             f"{self.pod} went on answering on port {self.port} while its container {self.hit} was "
             f"{done} (it also has {names(self.others)}): write `container: {self.container}` in the "

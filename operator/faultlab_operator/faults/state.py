@@ -35,14 +35,14 @@ OBSTACLES = frozenset(
 """Reasons for refusals that may go away by themselves. Kinds add their own."""
 
 BEGIN_AT = "faultlab.dev/begin-at"
-"""An annotation: the time before which the fault does not begin. A scenario creates its faults early."""
+"""The annotation with the time before which the fault does not begin. A scenario creates its faults early."""
 
 HEAL_NOW = "faultlab.dev/heal"
-"""An annotation: with `now`, the fault ends before its time. A scenario that breaks off sets it."""
+"""The annotation whose value `now` ends the fault early. A scenario that is aborted sets it."""
 
 
 def parsed(obj: Mapping[str, Any]) -> FaultResource | None:
-    """Returns None for an invalid fault, such as one that is older than its CRD."""
+    """Parses a fault of any kind. Returns None if it is invalid, such as one that is older than its CRD."""
     try:
         fault: FaultResource = FAULTS[obj["kind"]].resource.parse(obj)
     except ValidationError:
@@ -59,16 +59,16 @@ class FaultIndex:
 
     def all(self) -> list[FaultResource]:
         # The cache never changes an object in place, and holding the object keeps its id unique.
-        self._parsed = {
-            id(obj): self._parsed.get(id(obj)) or (obj, parsed(obj))
-            for kind in FAULTS
-            for obj in self._cache.list(kind)
-        }
+        current: dict[int, tuple[Object, FaultResource | None]] = {}
+        for kind in FAULTS:
+            for obj in self._cache.list(kind):
+                current[id(obj)] = self._parsed.get(id(obj)) or (obj, parsed(obj))
+        self._parsed = current
         return [fault for _, fault in self._parsed.values() if fault is not None]
 
 
 def begins_in(fault: FaultResource, now: datetime) -> float:
-    """Seconds until the time in BEGIN_AT; 0 without a valid one."""
+    """Returns the seconds until the time in the annotation BEGIN_AT, or 0 without a valid one."""
     try:
         return (parse_rfc3339(fault.metadata.annotations[BEGIN_AT]) - now).total_seconds()
     except (KeyError, ValueError, TypeError):
@@ -80,12 +80,15 @@ def heal_asked(fault: FaultResource) -> bool:
 
 
 def is_transient(kind: str, reason: str | None) -> bool:
-    """Whether the reason for a refusal may go away by itself."""
+    """Returns whether the reason for a refusal may go away by itself."""
     return reason in OBSTACLES or reason in FAULTS[kind].obstacles
 
 
 def tries_again(fault: FaultResource) -> bool:
-    """Whether it was refused, but begins once the obstacle is gone. A scenario's fault does not."""
+    """Returns whether the fault was refused, but begins once the obstacle is gone.
+
+    A scenario's fault does not.
+    """
     selected = fault.status.condition("Selected")
     return (
         selected.status == "False" and is_transient(fault.kind_name, selected.reason) and not fault.scenario
@@ -93,20 +96,20 @@ def tries_again(fault: FaultResource) -> bool:
 
 
 def is_finished(fault: FaultResource) -> bool:
-    """Whether it was refused, given up or healed."""
+    """Returns whether the fault was refused, given up or healed."""
     status = fault.status
     return status.is_false("Selected") or status.is_false("Injected") or bool(status.healed_at)
 
 
 def is_healing(fault: FaultResource, now: datetime) -> bool:
-    """Whether its time is over and the heal is still to be verified."""
+    """Returns whether the fault's time is over, and its heal is still to be verified."""
     status = fault.status
     decided = status.heal_verified_at or status.is_false("HealVerified") or status.is_false("Injected")
     return bool(status.injected_at) and not decided and not is_wanted(fault, now)
 
 
 def is_wanted(fault: FaultResource, now: datetime) -> bool:
-    """Whether its targets are chosen, its time is not over and nobody asked for the heal."""
+    """Returns whether the fault's targets are chosen, its time is not over, and no heal was requested."""
     status = fault.status
     if is_finished(fault) or not status.is_true("Selected") or fault.spec.dry_run or heal_asked(fault):
         return False
@@ -118,10 +121,13 @@ def wanted(
     pods_of: Callable[[FaultResource], Mapping[str, PodAt]],
     now: datetime,
 ) -> Wanted:
-    """The injections that each node should have."""
+    """Returns the injections that each node should have now, sorted by id."""
     by_node: dict[str, list[AnyInjection]] = {}
     for fault in faults:
         if is_wanted(fault, now) and not fault.status.lifted:
             for node, injection in FAULTS[fault.kind_name].injections(fault, pods_of(fault)).items():
                 by_node.setdefault(node, []).append(injection)
-    return {node: tuple(sorted(some, key=lambda each: each.id)) for node, some in by_node.items()}
+    return {
+        node: tuple(sorted(injections, key=lambda injection: injection.id))
+        for node, injections in by_node.items()
+    }

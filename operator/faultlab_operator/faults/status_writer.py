@@ -1,4 +1,4 @@
-"""A fault's status, its conditions and its Kubernetes Events, written together."""
+"""Writes a fault's status, its conditions and its Kubernetes Events together."""
 
 import asyncio
 from typing import Any, Final
@@ -38,17 +38,19 @@ class Writer:
         return self.fault.metadata.name
 
     def since(self, condition: str) -> str | None:
-        """When the condition last changed; None where there is none."""
+        """Returns when the condition last changed, or None if it is not set."""
         conditions = self.fault.status.conditions
-        return next((each.last_transition_time for each in conditions if each.type == condition), None)
+        return next(
+            (existing.last_transition_time for existing in conditions if existing.type == condition), None
+        )
 
     def reason(self, condition: str) -> str | None:
-        """The condition's reason; None where there is none."""
+        """Returns the condition's reason, or None if it is not set."""
         conditions = self.fault.status.conditions
-        return next((each.reason for each in conditions if each.type == condition), None)
+        return next((existing.reason for existing in conditions if existing.type == condition), None)
 
     def condition(self, kind: str, value: bool | None, reason: str, message: str) -> None:
-        """True, False for good, or None while it is not decided."""
+        """Sets a condition. `value` is True, False for good, or None while it is undecided."""
         status = self.fault.status
         status.conditions = set_condition(
             status.conditions,
@@ -70,7 +72,10 @@ class Writer:
         await self.save("Refused", message, warning=True)
 
     def what_next(self, reason: str) -> str:
-        """Advice that ends a refusal: the spec is immutable, so applying it again has no effect."""
+        """Returns the advice that ends a refusal's message.
+
+        The spec is immutable, so applying it again has no effect.
+        """
         if self.fault.scenario or reason == "Cancelled":
             return ""
         if is_transient(self.fault.kind_name, reason):
@@ -105,7 +110,7 @@ class Writer:
         task.add_done_callback(self._posting.discard)
 
     def _summary(self) -> tuple[State, str | None]:
-        """The columns STATE and REASON of `kubectl get`, whose paths cannot choose among conditions."""
+        """Returns STATE and REASON for `kubectl get`, whose columns cannot choose among conditions."""
         status = self.fault.status
         if awaits_round(self.fault) and not status.is_false("Selected"):
             return "Paused" if self.fault.spec.paused else "Scheduled", self._problem()

@@ -28,14 +28,19 @@ from faultlab_operator.services import Services
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 ANSWERS_WITHIN_S = 0.4
-"""How long members may take to say who leads, and agents what their nodes can do. A member that does not
-answer does not count as leading."""
+"""How long members may take to report who leads, and agents to report their capabilities.
+
+A member that does not respond does not count as leading.
+"""
 
 
 async def choose(
     services: Services, agents: Agents, fault: FaultResource, faults: Iterable[FaultResource]
 ) -> FaultStatus:
-    """The fault's status with what it does as of now. Raises Refusal and NotYet."""
+    """Chooses the fault's targets as of now, and returns a new status with them.
+
+    Raises Refusal and NotYet.
+    """
     if fault.spec.schedule is not None:  # A dry run has no rounds, but reports an invalid schedule too.
         next_time(fault.spec.schedule, services.clock.now(), services.clock.now())
     try:
@@ -45,16 +50,16 @@ async def choose(
             await _refuse_non_members(services, fault)
         raise
     others = _others(services, fault, faults, scope)
-    listed = await services_for_choice(services, fault, scope)
+    namespace_services = await services_for_choice(services, fault, scope)
     kind = FAULTS[fault.kind_name]
-    unable: dict[str, str] = {}
+    problem_by_node: dict[str, str] = {}
 
     async def query_agent(node: str) -> None:
         for needs in kind.capabilities_for(fault):
-            unable[node] = unable.get(node) or await why_node_cannot(agents, node, needs)
+            problem_by_node[node] = problem_by_node.get(node) or await why_node_cannot(agents, node, needs)
 
-    scope = with_container_choices(fault, scope, services.cache, listed)
-    nodes = {at.node for at in scope.pods.values() if kind.needs}
+    scope = with_container_choices(fault, scope, services.cache, namespace_services)
+    nodes = {pod.node for pod in scope.pods.values() if kind.needs}
     if fault.spec.needs_node_labels:
         scope = replace(scope, node_labels={node: await _labels_of(services, node) for node in nodes})
     if fault.spec.needs_traffic:
@@ -71,8 +76,10 @@ async def choose(
         _describe(chosen)
     for name in sorted(kind.touches(fault.model_copy(update={"status": status})) & scope.pods.keys()):
         node = scope.pods[name].node
-        if unable.get(node):
-            raise Refusal("NodeCannot", f"node {node}, where pod {name} is, cannot do this: {unable[node]}")
+        if problem_by_node.get(node):
+            raise Refusal(
+                "NodeCannot", f"node {node}, where pod {name} is, cannot do this: {problem_by_node[node]}"
+            )
     if kind.look_up is not None:
         await kind.look_up(services, agents, fault.model_copy(update={"status": status}), scope)
     await note_services(services, status, scope)
@@ -80,7 +87,7 @@ async def choose(
 
 
 async def services_for_choice(services: Services, fault: FaultResource, scope: Scope) -> list[Object]:
-    """The namespace's Services, if the fault's containers may depend on them. Raises NotYet."""
+    """Returns the namespace's Services if the choice of containers may depend on them. Raises NotYet."""
     spec, namespace = fault.spec, scope.system.namespace
     if not isinstance(spec, ContainerSpec) or spec.container or scope.system.kind != EXTERNAL_SYSTEM_KIND:
         return []
@@ -102,8 +109,10 @@ async def note_services(services: Services, status: FaultStatus, scope: Scope) -
 def choose_now(
     services: Services, fault: FaultResource, scope: Scope, others: tuple[FaultResource, ...] = ()
 ) -> FaultStatus:
-    """Selects the targets using the roles that the hub currently knows. The seed that is used is kept in the
-    fault's status at once."""
+    """Chooses the targets by the roles that the operator currently knows, and returns a new status with them.
+
+    The seed is stored in the fault's own status at once. Raises Refusal and NotYet.
+    """
     if fault.status.seed is None:
         fault.status.seed = fault.spec.seed
     if fault.status.seed is None:
@@ -119,12 +128,12 @@ def choose_now(
         kind.choose(chosen, scope, others)
     except NotYet as error:
         if error.reason == "NoLeader" and _is_leaderless(views):
+            client_advice = ", or give your client the method leader" if _speaks_client(views) else ""
             raise Refusal(
                 "Leaderless",
                 f"{scope.system.kind} {scope.system.name} has no leader (no member reports a leader or a "
                 "term), so the roles leader and follower match nobody: write role: any, or members: [NAME]"
-                + ", or give your client the method leader"
-                * _speaks_client(views),
+                + client_advice,
             ) from error
         raise
     for name in sorted(kind.touches(chosen)):
@@ -140,10 +149,11 @@ def choose_now(
 def hand_over(
     fault: FaultResource, scope: Scope, heirs: Mapping[str, str]
 ) -> tuple[FaultStatus, Scope] | None:
-    """The status and scope of a fault on links in which each heir has the links of the pod that it replaces.
+    """Moves a fault on links to the successors of replaced pods, and returns its new status and scope.
 
-    `scope` is the one in which the fault was chosen. The seed chooses by position, so the same choice is made
-    again with the heirs in their predecessors' places. None where that fails, as when the spec names the pod.
+    `scope` is the scope in which the fault was chosen. The seed chooses by position, so the same choice is
+    made again with each successor in its predecessor's position. Returns None if that fails, as when the spec
+    names the pod.
     """
     ranked = fault.status.by_traffic
     scope = replace(scope, by_traffic=ranked)
@@ -192,22 +202,25 @@ def _is_leaderless(views: Mapping[str, MemberView]) -> bool:
 
 
 async def _refuse_non_members(services: Services, fault: FaultResource) -> None:
-    """Raises Refusal where pods have the labels and are no members: the operator's cache has no such pods."""
+    """Raises Refusal if pods have the selector's labels but are no members.
+
+    The operator's cache lacks such pods.
+    """
     selector = fault.spec.selector
     assert selector is not None, "find_scope has refused it"
-    found = []
+    found: list[Object] = []
     with contextlib.suppress(KubeError):
         for namespace in selector.namespaces or [fault.metadata.namespace]:
             found += await services.kube.list("Pod", namespace, selector.label_selectors)
-    own = {MANAGED_BY: "faultlab", COMPONENT: "member"}
+    member_labels = {MANAGED_BY: "faultlab", COMPONENT: "member"}
     for pod in found:
         labels = pod["metadata"].get("labels") or {}
-        missing = [f"{name}={value}" for name, value in own.items() if labels.get(name) != value]
+        missing = [f"{name}={value}" for name, value in member_labels.items() if labels.get(name) != value]
         if missing:
-            wanted = in_words(selector.label_selectors or {})
+            selector_text = in_words(selector.label_selectors or {})
             raise Refusal(
                 "NotMembers",
-                f"pod {pod['metadata']['name']} has the labels {wanted} but is not in a system of the "
+                f"pod {pod['metadata']['name']} has the labels {selector_text} but is not in a system of the "
                 f"lab (it lacks {' and '.join(missing)}): faults are for members; write selector: "
                 f"{BY_SYSTEM}, or labels that members have; pods that the lab did not make become members by "
                 f"an {EXTERNAL_SYSTEM_KIND}",
@@ -217,7 +230,7 @@ async def _refuse_non_members(services: Services, fault: FaultResource) -> None:
 def _others(
     services: Services, fault: FaultResource, faults: Iterable[FaultResource], scope: Scope
 ) -> tuple[FaultResource, ...]:
-    """Other faults of the same kind that are active on these members, or about to be.
+    """Returns the other faults of the same kind that are active on these members, or about to be.
 
     Raises NotYet while the heal of one is being verified: a new fault would make that heal look failed.
     """
@@ -238,7 +251,10 @@ def _others(
 
 
 async def why_node_cannot(agents: Agents, node: str, needs: str) -> str:
-    """Why the node cannot do it; empty if it can, or if its agent does not say: then injecting will tell."""
+    """Returns why the node lacks the capability `needs`, or an empty string if it has it.
+
+    The result is also empty if the agent does not respond, in which case the injection will show any problem.
+    """
     try:
         capabilities = await agents.capabilities(node)
     except AgentError:

@@ -8,6 +8,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from itertools import chain
 from typing import Final
 
 from msgspec.structs import replace
@@ -24,20 +25,25 @@ log = logging.getLogger(__name__)
 
 INTERVAL_S: Final = 0.5
 PER_POD_S: Final = 0.02
-"""Many pods are read less often, so that the agents keep their time for faults."""
+"""The sampling interval per pod.
+
+Many pods are read less often, so that the agents keep their time for faults.
+"""
 LONGEST_INTERVAL_S: Final = 4.0
 TIMEOUT_MS: Final = 3000
 
 
 def pod_of(obj: Object, group: str, *, is_polled: bool = False) -> tuple[Object, Pod]:
+    """Pairs a pod object with the `Pod` by which traces identify it, as `TrafficSampler` takes them."""
     metadata = obj["metadata"]
     return obj, Pod(metadata["name"], metadata.get("uid", ""), addresses_of(obj), group, is_polled)
 
 
 class TrafficSampler:
-    """Samples from `start` until `close`. `pods` returns the pods as they are now, through `pod_of`.
+    """Samples the traffic of some pods from `start` until `close`.
 
-    `observers` returns pods that only watch. Traffic with them is no work, like that with the operator.
+    `pods` returns the current pods, each from `make_sampled_pod`. `observers` returns pods that only watch:
+    traffic with them does not count as work, like traffic with the operator.
     """
 
     def __init__(
@@ -54,13 +60,13 @@ class TrafficSampler:
         self._task: asyncio.Task[None] | None = None
 
     def start(self) -> bool:
-        """Repeatable. Returns False in a world without agents."""
+        """Starts sampling, unless it runs already. Returns False in a world without agents."""
         if self._task is None and self._agents is not None:
             self._task = asyncio.create_task(self._sample_forever())
         return self._task is not None
 
     def close(self) -> None:
-        """The agents end the meters when their lease runs out."""
+        """Stops sampling. The agents end the meters when their lease runs out."""
         if self._task is not None:
             self._task.cancel()
 
@@ -72,14 +78,17 @@ class TrafficSampler:
             if protection(obj):
                 continue
             pods.append(pod)
-            if (at := located_network(obj)) is not None:
-                on_node[at.node].append(at.ref)
-        answers = await asyncio.gather(*(self._read(node, refs) for node, refs in on_node.items()))
-        readings = {name: reading for answer in answers for name, reading in answer.items()}
+            if (location := located_network(obj)) is not None:
+                on_node[location.node].append(location.ref)
+        readings: dict[str, MeterReading] = {}
+        for node_readings in await asyncio.gather(
+            *(self._read(node, refs) for node, refs in on_node.items())
+        ):
+            readings.update(node_readings)
         # A pod that has ended has nothing more to report, which is not a gap in its trace.
-        asked = {ref.name for refs in on_node.values() for ref in refs}
+        metered = {ref.name for ref in chain.from_iterable(on_node.values())}
         readings |= {
-            pod.name: MeterReading(problem="it is not running") for pod in pods if pod.name not in asked
+            pod.name: MeterReading(problem="it is not running") for pod in pods if pod.name not in metered
         }
         self.traces.add(time.time(), pods, readings)
         return len(pods)
@@ -93,17 +102,20 @@ class TrafficSampler:
         assert self._agents is not None
         request = ReadMeters(self._reader, tuple(pods))
         try:
-            answer = await self._agents.post(node, "/v1/meter", request, MeterReadings, TIMEOUT_MS)
-            own = _own_address(self._agents.address(node))
+            response = await self._agents.post(node, "/v1/meter", request, MeterReadings, TIMEOUT_MS)
+            own_address = _own_address(self._agents.address(node))
         except AgentError as error:
             log.debug("no traffic readings: %s", error)
             return {}
-        watching = {own, *(address for pod in self._observers() for address in addresses_of(pod))}
-        return {name: _with_observers_as_node(reading, watching) for name, reading in answer.pods.items()}
+        watching = {own_address, *chain.from_iterable(map(addresses_of, self._observers()))}
+        return {name: _with_observers_as_node(reading, watching) for name, reading in response.pods.items()}
 
 
 def _own_address(towards: str) -> str:
-    """The address from which the operator reaches pods. Connecting a UDP socket sends nothing."""
+    """Returns the address from which the operator reaches `towards`.
+
+    Connecting a UDP socket sends nothing.
+    """
     family = socket.AF_INET6 if ":" in towards else socket.AF_INET
     with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as route:
         route.connect((towards, AGENT_PORT))
@@ -112,5 +124,6 @@ def _own_address(towards: str) -> str:
 
 
 def _with_observers_as_node(reading: MeterReading, addresses: set[str]) -> MeterReading:
+    """Returns the reading with the peers in `addresses` replaced by the node, whose traffic is not work."""
     flows = tuple(replace(flow, peer=NODE) if flow.peer in addresses else flow for flow in reading.flows)
     return replace(reading, flows=flows)

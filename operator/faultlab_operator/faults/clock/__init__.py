@@ -24,9 +24,9 @@ FAULT: Final = FaultKind(
     nemesis=(
         NemesisFault(
             "clock",
-            lambda members, chance: {
+            lambda members, rng: {
                 "target": {"members": members},
-                "jump": chance.choice(("-1h", "-5s", "5s", "1h")),
+                "jump": rng.choice(("-1h", "-5s", "5s", "1h")),
             },
         ),
     ),

@@ -20,15 +20,15 @@ OBSTACLES = frozenset({"AlreadyShifted"})
 
 
 def choose(fault: ClockFault, scope: Scope, others: tuple[ClockFault, ...]) -> None:
-    """Writes the targets into the status, anew where they follow a role."""
+    """Writes the targets into the status. Raises Refusal if another ClockFault already has one of them."""
     status = fault.status
     choose_containers(fault.spec, status, scope)
     for other in others:
-        both = status.shared_with(other.status)
-        if both:
+        shared = status.shared_with(other.status)
+        if shared:
             raise Refusal(
                 "AlreadyShifted",
-                f"{other.metadata.name} has shifted the clocks of {', '.join(both)} until "
+                f"{other.metadata.name} has shifted the clocks of {', '.join(shared)} until "
                 f"{other.status.heals_at or 'it ends'}, and a member can have only one ClockFault at a time",
             )
 
@@ -54,26 +54,28 @@ def injections(fault: ClockFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInj
 
 
 async def prove(agents: "Agents", fault: ClockFault, scope: Scope, active: bool) -> Proof:
-    """Verifies the fault by reading the members' clocks through their own code and memory. Raises
-    AgentError."""
+    """Verifies the fault, or its heal, by reading the members' clocks through their own code and memory.
+
+    Raises AgentError.
+    """
     states = await agents.states(
-        fault.id, [at for name, at in scope.pods.items() if name in targets_of(fault)]
+        fault.id, [pod for name, pod in scope.pods.items() if name in targets_of(fault)]
     )
-    wrong = [f"{name}: {state.message}" for name, state in sorted(states.items()) if state.message]
+    problems = [f"{name}: {state.message}" for name, state in sorted(states.items()) if state.message]
     if not active:
-        left = "; ".join(wrong) or ", ".join(sorted(states))
-        return Proof(not left, left or _describe_heal(fault))
-    wrong += [f"no agent reported the clocks of {name}" for name in targets_of(fault) - states.keys()]
+        remaining = "; ".join(problems) or ", ".join(sorted(states))
+        return Proof(not remaining, remaining or _describe_heal(fault))
+    problems += [f"no agent reported the clocks of {name}" for name in targets_of(fault) - states.keys()]
     proof = Proof(
-        not wrong,
-        "; ".join(wrong) or f"{fault.status.shown}: {_describe(fault)}, as measured on their clocks",
+        not problems,
+        "; ".join(problems) or f"{fault.status.shown}: {_describe(fault)}, as measured on their clocks",
         onsets(states.values()),
     )
     return await unless_missed(agents, fault, scope, proof)
 
 
 def _describe_heal(fault: ClockFault) -> str:
-    """Says what remains of the fault: a monotonic clock cannot be set back."""
+    """Describes what remains after the heal: a monotonic clock cannot be set back."""
     spec, members = fault.spec, fault.status.shown
     if "monotonic" not in spec.clocks or (spec.jump_ms <= 0 and spec.runs_ppm <= 0):
         return f"the clocks of {members} are correct again"
@@ -86,6 +88,10 @@ def _describe_heal(fault: ClockFault) -> str:
 
 def _describe(fault: ClockFault) -> str:
     spec = fault.spec
-    drift = f"{abs(spec.runs_ppm)} ppm too {'fast' if spec.runs_ppm > 0 else 'slow'}"
-    how = f"{spec.jump} off" if spec.jump else "frozen" if spec.freeze else drift
-    return f"{' and '.join(spec.clocks)} time is {how}"
+    if spec.jump:
+        deviation = f"{spec.jump} off"
+    elif spec.freeze:
+        deviation = "frozen"
+    else:
+        deviation = f"{abs(spec.runs_ppm)} ppm too {'fast' if spec.runs_ppm > 0 else 'slow'}"
+    return f"{' and '.join(spec.clocks)} time is {deviation}"

@@ -81,7 +81,7 @@ class ClockFaultSpec(MomentSpec):
 
     @property
     def effect(self) -> str:
-        """How wrong the clocks are: `1h ahead`, `5 % fast`, `frozen`."""
+        """The shift as text, such as `1h ahead`, `5 % fast` or `frozen`."""
         if self.jump is not None:
             return f"{self.jump.removeprefix('-')} {'back' if self.jump_ms < 0 else 'ahead'}"
         if self.freeze:
@@ -90,7 +90,7 @@ class ClockFaultSpec(MomentSpec):
 
     @property
     def runs_ppm(self) -> int:
-        """How much faster they run."""
+        """How much faster than real time the clocks run, in parts per million."""
         return FROZEN_PPM if self.freeze else self.drift_ppm or 0
 
 

@@ -28,7 +28,7 @@ FAULT: Final = FaultKind(
         UiAction("fullDisk", "Full disk", "member", lambda member: _spec([member], full=True)),
     ),
     nemesis=(
-        NemesisFault("slowDisk", lambda members, draw: _spec(members, slow=f"{draw.randint(20, 200)}ms")),
+        NemesisFault("slowDisk", lambda members, rng: _spec(members, slow=f"{rng.randint(20, 200)}ms")),
         NemesisFault("fullDisk", lambda members, _: _spec(members, full=True)),
         NemesisFault("fsyncError", lambda members, _: _spec(members, error="EIO")),
         NemesisFault(

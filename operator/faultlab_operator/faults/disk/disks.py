@@ -16,16 +16,17 @@ from faultlab_operator.faults.traced.counters import by_node
 
 
 def choose(fault: DiskFault, scope: Scope, _others: tuple[DiskFault, ...]) -> None:
+    """Writes the targets into the status. Raises Refusal if bits would be flipped outside a pod's volumes."""
     spec = fault.spec
     choose_containers(spec, fault.status, scope)
     for name in fault.status.targets if spec.action.flip_bits else ():
         if name in scope.pods and not _volumes(fault, scope.pods[name]):
-            known = ", ".join(scope.pods[name].volumes) or "it has none"
-            (shown,) = with_containers([name], fault.status.container_names)
+            volumes = ", ".join(scope.pods[name].volumes) or "it has none"
+            (target_name,) = with_containers([name], fault.status.container_names)
             raise Refusal(
                 "NotOnVolume",
-                f"bits are only flipped on a pod's own volumes, and {spec.path} is on none of {shown}: write "
-                f"a path on a writable emptyDir or claim ({known})",
+                f"bits are only flipped on a pod's own volumes, and {spec.path} is on none of "
+                f"{target_name}: write a path on a writable emptyDir or claim ({volumes})",
             )
 
 
@@ -33,7 +34,7 @@ def _volumes(fault: DiskFault, at: PodAt) -> tuple[str, ...]:
     """Returns the pod's volumes that can contain a matching file."""
     prefix = re.split(r"[*?\[]", f"{(fault.spec.path or '').rstrip('/')}/")[0]
     return tuple(
-        each for each in at.volumes if f"{each}/".startswith(prefix) or prefix.startswith(f"{each}/")
+        volume for volume in at.volumes if f"{volume}/".startswith(prefix) or prefix.startswith(f"{volume}/")
     )
 
 
@@ -73,21 +74,22 @@ def verb_for(fault: DiskFault) -> Verb:
     spec, action = fault.spec, fault.spec.action
     calls = f"{f'{spec.percent} % of ' if spec.percent else ''}the {'/'.join(spec.affected_calls)} calls of"
     if action.slow:
-        forms, what, how = ("delay", "delays", "delayed"), calls, f"by {action.slow}"
+        forms, subject, manner = ("delay", "delays", "delayed"), calls, f"by {action.slow}"
     elif action.error:
-        forms, what, how = ("fail", "fails", "failed"), calls, f"with {action.error}"
+        forms, subject, manner = ("fail", "fails", "failed"), calls, f"with {action.error}"
     elif action.full:
-        forms, what, how = ("fill", "fills", "filled"), "the disk of", ""
+        forms, subject, manner = ("fill", "fills", "filled"), "the disk of", ""
     elif action.flip_bits:
-        forms, what = ("flip", "flips", "flipped"), f"{counted(action.flip_bits, 'bit')} on"
-        how = f"in {spec.path}{f' every {spec.every}' if spec.every else ''}"
+        forms, subject = ("flip", "flips", "flipped"), f"{counted(action.flip_bits, 'bit')} on"
+        manner = f"in {spec.path}{f' every {spec.every}' if spec.every else ''}"
     else:
-        forms, what, how = ("turn", "turns", "turned"), "any crash of", "into a power failure"
-    do, does, done = (f"{form} {what}" for form in forms)
-    return Verb(do, does, done, f"{how} {spec.timing}".strip())
+        forms, subject, manner = ("turn", "turns", "turned"), "any crash of", "into a power failure"
+    do, does, done = (f"{form} {subject}" for form in forms)
+    return Verb(do, does, done, f"{manner} {spec.timing}".strip())
 
 
 def label(fault: DiskFault) -> str:
+    """Returns the label that the web UI shows on affected members."""
     action = fault.spec.action
     labels = {
         "slow disk": action.slow,

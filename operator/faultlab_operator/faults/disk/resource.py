@@ -25,6 +25,7 @@ FilePattern = Annotated[
 
 
 def _between(field: str, least: str) -> Rule:
+    """Returns the CEL rule that a duration field is between `minimum` and one hour."""
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
         f"(duration(self.{field}) >= duration('{least}') && duration(self.{field}) <= duration('1h'))",
@@ -160,21 +161,22 @@ class DiskFaultStatus(CountedStatus):
     )
 
     def unfollowed_of(self, member: str) -> list[UnfollowedFile]:
-        return [each for each in self.unfollowed if each.member == member]
+        return [file for file in self.unfollowed if file.member == member]
 
     def record(self, state: InjectionState) -> None:
         super().record(state)
         member, series = state.pod.name, state.series
-        listed = sum((each.member, each.series) == (member, series) for each in self.damage)
-        new = [FileDamage(member=member, series=series, **asdict(each)) for each in state.damage[listed:]]
+        listed = sum((damage.member, damage.series) == (member, series) for damage in self.damage)
+        new = [FileDamage(member=member, series=series, **asdict(damage)) for damage in state.damage[listed:]]
         self.damage = [*self.damage, *new][:MAX_DAMAGE]
 
-        if any(each.counters.get("crashes") for each in self.measurements):
-            self.dropped_bytes = int(sum(each.counters.get("lostBytes", 0) for each in self.measurements))
+        counters = [measurement.counters for measurement in self.measurements]
+        if any(counts.get("crashes") for counts in counters):
+            self.dropped_bytes = int(sum(counts.get("lostBytes", 0) for counts in counters))
         for file in state.unfollowed:
-            known = [each.path for each in self.unfollowed_of(member)]
-            has_room = len(known) < MAX_UNFOLLOWED and len(self.unfollowed) < MAX_LISTED_FILES
-            if has_room and file.path not in known:
+            known_paths = [known.path for known in self.unfollowed_of(member)]
+            has_room = len(known_paths) < MAX_UNFOLLOWED and len(self.unfollowed) < MAX_LISTED_FILES
+            if has_room and file.path not in known_paths:
                 self.unfollowed = [*self.unfollowed, UnfollowedFile(member=member, **asdict(file))]
 
 
@@ -193,7 +195,9 @@ class DiskFault(CountedFault):
     def power_failures(self) -> tuple[PowerFailure, ...]:
         if not self.spec.action.lose_unsynced:
             return ()
-        return tuple(map(self._power_failure, sorted({each.member for each in self.status.measurements})))
+        return tuple(
+            map(self._power_failure, sorted({measurement.member for measurement in self.status.measurements}))
+        )
 
     def _power_failure(self, member: str) -> PowerFailure:
         totals = self.status.totals(member)
@@ -206,7 +210,7 @@ class DiskFault(CountedFault):
             dropped_bytes=int(totals["lostBytes"]),
             followed_none=bool(totals["unfollowedFiles"]) and not followed,
             unfollowed=tuple(
-                FileLeftAlone(each.path, each.reason) for each in self.status.unfollowed_of(member)
+                FileLeftAlone(file.path, file.reason) for file in self.status.unfollowed_of(member)
             ),
         )
 
@@ -236,5 +240,6 @@ class DiskFault(CountedFault):
         if not totals["delays"]:
             return f"{calls} held, and none completed"
         mean_ms = 1000 * totals["delaySeconds"] / totals["delays"]
-        off = abs(mean_ms - action.slow.ms) > max(TOLERANCE * action.slow.ms, TOLERANCE_MS)
-        return f"{calls} delayed by {mean_ms:.1f} ms on average{f' instead of {action.slow}' if off else ''}"
+        deviates = abs(mean_ms - action.slow.ms) > max(TOLERANCE * action.slow.ms, TOLERANCE_MS)
+        deviation = f" instead of {action.slow}" if deviates else ""
+        return f"{calls} delayed by {mean_ms:.1f} ms on average{deviation}"

@@ -1,4 +1,4 @@
-"""Sums up the reports of a fault's relays, and puts them into words. Pure."""
+"""Sums up the reports of a fault's relays, and describes them. Does no I/O."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -9,33 +9,33 @@ from faultlab_operator.common.formatting import byte_size, counted
 
 
 def total(by_pod: Sequence[tuple[str, RelayReport]]) -> HttpCounts:
-    """A pod may have several reports, one after the other."""
+    """Sums up (pod name, report) pairs. A pod may have several successive reports."""
     reports = [report for _, report in by_pod]
     skipped: Counter[str] = Counter()
     for report in reports:
         skipped.update(report.skipped)
     return HttpCounts(
-        ports=tuple(sorted({each.port for each in reports})),
-        listening=any(each.listening for each in reports),
-        seen=sum(each.seen for each in reports),
-        matched=sum(each.matched for each in reports),
-        affected=sum(each.affected for each in reports),
+        ports=tuple(sorted({report.port for report in reports})),
+        listening=any(report.listening for report in reports),
+        seen=sum(report.seen for report in reports),
+        matched=sum(report.matched for report in reports),
+        affected=sum(report.affected for report in reports),
         skipped=dict(skipped),
-        local=sum(each.local for each in reports),
-        tls_connections=sum(each.tls_connections for each in reports),
-        other_connections=sum(each.other_connections for each in reports),
-        ended_connections=sum(each.ended_connections for each in reports),
-        ended_in_use=sum(each.ended_in_use for each in reports),
-        direct_connections=sum(each.direct_connections for each in reports),
-        bypassed_bytes=sum(each.bypassed_bytes for each in reports),
-        broken_connections=sum(each.broken_connections for each in reports),
-        cpu_percent=max((each.cpu_percent for each in reports), default=0),
+        local=sum(report.local for report in reports),
+        tls_connections=sum(report.tls_connections for report in reports),
+        other_connections=sum(report.other_connections for report in reports),
+        ended_connections=sum(report.ended_connections for report in reports),
+        ended_in_use=sum(report.ended_in_use for report in reports),
+        direct_connections=sum(report.direct_connections for report in reports),
+        bypassed_bytes=sum(report.bypassed_bytes for report in reports),
+        broken_connections=sum(report.broken_connections for report in reports),
+        cpu_percent=max((report.cpu_percent for report in reports), default=0),
         lost=tuple(sorted({pod for pod, report in by_pod if report.lost})),
     )
 
 
 def describe_requests(counts: HttpCounts) -> str:
-    """For `status.measured`."""
+    """Describes how many requests the fault met, for `status.measured`."""
     clauses = [
         f"{counted(counts.seen, 'request')} seen, {counts.matched:,} matched, {counts.affected:,} affected"
     ]
@@ -49,13 +49,13 @@ def describe_requests(counts: HttpCounts) -> str:
 
 
 def describe_open_connections(counts: HttpCounts) -> str:
-    """For `status.openConnections`."""
-    clauses = []
+    """Describes what happened to connections that were older than the fault, for `status.openConnections`."""
+    clauses: list[str] = []
     if counts.ended_connections:
-        when = "each of which looked idle"
+        detail = "each of which looked idle"
         if counts.ended_in_use:
-            when = f"{counts.ended_in_use:,} of which may have carried a request"
-        clauses.append(f"ended {counted(counts.ended_connections, 'older connection')}, {when}")
+            detail = f"{counts.ended_in_use:,} of which may have carried a request"
+        clauses.append(f"ended {counted(counts.ended_connections, 'older connection')}, {detail}")
     if counts.direct_connections:
         clauses.append(f"left {counted(counts.direct_connections, 'older connection')} open")
     if counts.bypassed_bytes:

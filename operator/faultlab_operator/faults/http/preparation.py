@@ -1,4 +1,4 @@
-"""Plans the relays that a run puts in place for an HttpFault before its load. Pure."""
+"""Plans the relays that a run puts in place for an HttpFault before its load. Does no I/O."""
 
 import random
 
@@ -13,22 +13,29 @@ from faultlab_operator.faults.roles import MOST, members_of, possible_members
 
 
 def plan_relays(fault: HttpFault, scope: Scope, lease_ms: int) -> RelayPlan:
-    """Their rule draws no request, and so only counts those that the fault would match."""
+    """Plans a relay in each pod that the fault may choose.
+
+    Their rule affects no request, and so only counts the requests that the fault would match.
+    """
     spec, status, members = fault.spec, fault.status, _candidates(fault, scope)
-    ends = spec.open_connections == "end"
+    ends_connections = spec.open_connections == "end"
     if not 0 < len(members) <= MOST:
-        return RelayPlan({}, "", ends)
+        return RelayPlan({}, "", ends_connections)
     note_addresses(fault, scope)
     rule = HttpRule(fault.id, HttpEffects(), match_of(spec, status.caller_addresses), percent=0)
     injections = {
-        node: HttpInjection(fault.id, lease_ms, pods, rule, ends, tuple(status.load_addresses))
+        node: HttpInjection(fault.id, lease_ms, pods, rule, ends_connections, tuple(status.load_addresses))
         for node, pods in relayed_pods(spec, members, scope.pods).items()
     }
-    return RelayPlan(injections, f"{describe_match(spec)} to {pods_in_words(members, scope.workloads)}", ends)
+    return RelayPlan(
+        injections, f"{describe_match(spec)} to {pods_in_words(members, scope.workloads)}", ends_connections
+    )
 
 
 def _candidates(fault: HttpFault, scope: Scope) -> list[str]:
-    """The members that the fault can choose; if those are too many, the ones that its seed chooses now."""
+    """Returns the members that the fault can choose or, if those are too many, those that its seed chooses
+    now.
+    """
     side = fault.spec.aim(fault.spec.target)
     members = possible_members(side, scope.roster)
     if len(members) > MOST:

@@ -31,11 +31,15 @@ async def measure(agents: "Agents", fault: HttpFault, scope: Scope) -> None:
 
 
 async def prove(agents: "Agents", fault: HttpFault, scope: Scope, active: bool) -> Proof:
-    """The effect is proven by a real request that was affected, and the heal by the relays' last word."""
+    """Proves the effect by a real request that was affected, or the heal by no relay having the rule any
+    more.
+    """
     states, status = await _collect(agents, fault, scope), fault.status
     if not active:
-        left = [f"the relay in {state.pod.name} still has the rule" for state in states]
-        return Proof(not left, "; ".join(left) or f"no relay acts on {status.shown} for it any more")
+        remaining = [f"the relay in {state.pod.name} still has the rule" for state in states]
+        return Proof(
+            not remaining, "; ".join(remaining) or f"no relay acts on {status.shown} for it any more"
+        )
     unreported = set(status.targets) - {state.pod.name for state in states}
     problems = [f"{state.pod.name}: {state.message}" for state in states if not state.applied]
     problems += [f"no agent reported on {name}" for name in sorted(unreported)]
@@ -53,23 +57,27 @@ async def prove(agents: "Agents", fault: HttpFault, scope: Scope, active: bool) 
 async def _collect(agents: "Agents", fault: HttpFault, scope: Scope) -> list[InjectionState]:
     """Updates the status, and returns the fault's active injections. Raises AgentError."""
     status = fault.status
-    running = {at.node for name, at in scope.pods.items() if name in status.targets}
-    nodes = sorted(running | {each.node for each in status.relays if not each.final})
-    answers = await asyncio.gather(*map(agents.active, nodes))
-    # An agent remembers the relays that it ended, so it has forgotten one only if it was restarted.
+    running = {pod.node for name, pod in scope.pods.items() if name in status.targets}
+    nodes = sorted(running | {relay.node for relay in status.relays if not relay.final})
+    responses = await asyncio.gather(*map(agents.active, nodes))
+    # Assume that every unfinished relay is lost, until its agent reports it below. An agent remembers the
+    # relays that it ended, so it has forgotten one only if it was restarted.
     relays = {
-        each.series: each if each.final else each.model_copy(update={"lost": True, "final": True})
-        for each in status.relays
+        relay.series: relay if relay.final else relay.model_copy(update={"lost": True, "final": True})
+        for relay in status.relays
     }
-    for node, answer in zip(nodes, answers, strict=True):
-        for final, states in ((False, answer.injections), (True, answer.ended)):
+    active: list[InjectionState] = []
+    for node, response in zip(nodes, responses, strict=True):
+        active += [state for state in response.injections if state.id == fault.id]
+        for final, states in ((False, response.injections), (True, response.ended)):
             for state in states:
                 if state.id == fault.id and state.relay is not None:
-                    place = {"pod": state.pod.name, "node": node, "series": state.series, "final": final}
-                    relays[state.series] = RelayCount.model_validate(msgspec.to_builtins(state.relay) | place)
+                    origin = {"pod": state.pod.name, "node": node, "series": state.series, "final": final}
+                    fields = msgspec.to_builtins(state.relay) | origin
+                    relays[state.series] = RelayCount.model_validate(fields)
     status.relays = list(relays.values())[-MAX_RELAYS:]
     _summarize(status)
-    return [state for answer in answers for state in answer.injections if state.id == fault.id]
+    return active
 
 
 def _summarize(status: HttpFaultStatus) -> None:

@@ -45,11 +45,11 @@ GRPC_STATUSES: Final = (
     "DATA_LOSS",
     "UNAUTHENTICATED",
 )
-"""In the order of their numbers."""
+"""The names of gRPC's status codes, in the order of their numbers."""
 
 
 def _number_or_name(of_number: str, of_name: str, message: str) -> WithJsonSchema:
-    """The schema of a field that takes both, with a CEL condition for each."""
+    """Returns the schema of a field that takes a number or a name, with a CEL condition for each."""
     rule = {"rule": f"type(self) == int ? {of_number} : {of_name}", "message": message}
     schema: dict[str, Any] = {"x-kubernetes-int-or-string": True, "x-kubernetes-validations": [rule]}
     return WithJsonSchema(schema | {"maxLength": 32})
@@ -138,6 +138,7 @@ class HttpDelay(Model):
 
 
 def _has_any(*fields: str) -> str:
+    """Returns the CEL expression that any of these fields is set."""
     return f"({' || '.join(f'has(self.{field})' for field in fields)})"
 
 
@@ -293,7 +294,7 @@ class HttpFaultStatus(TargetedStatus):
 
     @property
     def http_counts(self) -> HttpCounts | None:
-        return total([(each.pod, each.report()) for each in self.relays]) if self.relays else None
+        return total([(relay.pod, relay.report()) for relay in self.relays]) if self.relays else None
 
 
 class HttpFault(FaultResource):

@@ -1,4 +1,4 @@
-"""Translates the spec of an HttpFault into the relay's rule, and into words. Pure."""
+"""Translates the spec of an HttpFault into the relay's rule, and describes it. Does no I/O."""
 
 from collections.abc import Sequence
 
@@ -21,7 +21,10 @@ def match_of(spec: HttpFaultSpec, caller_addresses: Sequence[str]) -> HttpMatch:
 
 
 def effects_of(spec: HttpFaultSpec) -> HttpEffects:
-    """Raises Refusal for what the resource's schema cannot check: headers, and the patch's syntax."""
+    """Returns the relay's effects for the spec.
+
+    Raises Refusal for what the resource's schema cannot check: headers, and the patch's syntax.
+    """
     delay = spec.delay
     fields = {
         "delayMs": delay.time.ms if delay else 0,
@@ -56,7 +59,7 @@ def _grpc_number(spec: HttpFaultSpec) -> int | None:
 
 
 def verb_for(fault: HttpFault) -> Verb:
-    """As in "fails 30% of POST /charge to payments-0 (status 503, after the server has acted)"."""
+    """Returns the verb for messages such as "fails 30% of POST /charge to payments-0 (status 503)"."""
     spec = fault.spec
     if spec.reset:
         forms = ("reset", "resets", "reset")
@@ -75,24 +78,27 @@ def verb_for(fault: HttpFault) -> Verb:
 
 
 def describe_match(spec: HttpFaultSpec) -> str:
-    """`POST /charge* from checkout`. Queries and the values of headers may be secrets, and are left out."""
+    """Describes the matching requests, as in `POST /charge* from checkout`.
+
+    Queries and the values of headers may be secrets, and are left out.
+    """
     match, callers = spec.match or Match(), spec.callers
     path = Masker().mask((match.path or "").partition("?")[0])[:_MAX_SHOWN_PATH]
-    words = f"{match.method or ''} {path or 'requests'}".strip()
+    description = f"{match.method or ''} {path or 'requests'}".strip()
     if path and not match.method:
-        words = f"requests for {path}"
+        description = f"requests for {path}"
     if match.headers:
-        words += f" with {names(sorted(match.headers))}"[:_MAX_SHOWN_PATH]
+        description += f" with {names(sorted(match.headers))}"[:_MAX_SHOWN_PATH]
     if callers is not None:
-        who = [*(callers.members or ()), *(["the load"] if callers.load else [])]
+        caller_names = [*(callers.members or ()), *(["the load"] if callers.load else [])]
         if callers.labels:
-            who.insert(0, ",".join(f"{name}={value}" for name, value in callers.labels.items()))
-        words += f" from {names(who)}"
-    return words
+            caller_names.insert(0, ",".join(f"{name}={value}" for name, value in callers.labels.items()))
+        description += f" from {names(caller_names)}"
+    return description
 
 
 def _details(spec: HttpFaultSpec) -> list[str]:
-    details = []
+    details: list[str] = []
     if spec.delay is not None:
         jitter = f" ± {spec.delay.jitter}" if spec.delay.jitter else ""
         details.append(f"delay {spec.delay.time}{jitter}")
@@ -101,8 +107,8 @@ def _details(spec: HttpFaultSpec) -> list[str]:
     if (number := _grpc_number(spec)) is not None:
         details.append(f"gRPC status {GRPC_STATUSES[number]}")
     if spec.status_code is None and spec.grpc_status is None:
-        given = {"another body": spec.body, "a patched body": spec.patch, "other headers": spec.headers}
-        details += [words for words, value in given.items() if value is not None]
+        changes = {"another body": spec.body, "a patched body": spec.patch, "other headers": spec.headers}
+        details += [phrase for phrase, value in changes.items() if value is not None]
     if spec.stage == "response":
         details.append("after the server has acted")
     return details

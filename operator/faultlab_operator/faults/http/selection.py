@@ -1,4 +1,4 @@
-"""Chooses the pods and callers of an HttpFault, and builds its injections. Pure."""
+"""Chooses the pods and callers of an HttpFault, and builds its injections. Does no I/O."""
 
 import random
 from collections.abc import Iterable, Iterator, Mapping
@@ -20,9 +20,14 @@ _PROBE_KINDS: Final = ("readinessProbe", "livenessProbe", "startupProbe")
 
 
 def choose(fault: HttpFault, scope: Scope, _others: tuple[HttpFault, ...] = ()) -> None:
-    """Other HTTP faults are no obstacle: those on one port share a relay, and each draws for itself."""
+    """Writes the targets into the status, and checks their ports, sidecars and callers. Raises Refusal or
+    NotYet.
+
+    Other HTTP faults are no obstacle: those on one port share a relay, and each chooses requests
+    independently.
+    """
     spec, status = fault.spec, fault.status
-    effects_of(spec)
+    effects_of(spec)  # Only to raise Refusal for invalid effects.
     if not status.targets:  # Afterwards `measure` does it, so that a new caller does not look like a move.
         note_addresses(fault, scope)
     choose_targets(spec, status, scope)
@@ -49,15 +54,15 @@ def injections(fault: HttpFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInje
 def relayed_pods(
     spec: HttpFaultSpec, members: Iterable[str], pods: Mapping[str, PodAt]
 ) -> dict[str, tuple[RelayedPod, ...]]:
-    """Groups by node those of the members that run and have the port."""
+    """Returns, by node, the members that are running and have the fault's port."""
     by_node: dict[str, tuple[RelayedPod, ...]] = {}
-    for at in (pods[name] for name in members if name in pods):
+    for pod in (pods[name] for name in members if name in pods):
         with suppress(Refusal):
-            probes = [each[kind] for each in at.containers for kind in _PROBE_KINDS if each.get(kind)]
+            probes = _list_probes(pod)
             # A probe that runs a command calls the server over the loopback, like any other program there.
             has_command = any(probe.get("exec") for probe in probes)
-            relayed = RelayedPod(at.ref, _port_of(spec, at), not has_command, tuple(_disguised(probes)))
-            by_node[at.node] = (*by_node.get(at.node, ()), relayed)
+            relayed = RelayedPod(pod.ref, _port_of(spec, pod), not has_command, tuple(_disguised(probes)))
+            by_node[pod.node] = (*by_node.get(pod.node, ()), relayed)
     return by_node
 
 
@@ -68,7 +73,10 @@ def note_addresses(fault: HttpFault, scope: Scope) -> None:
 
 
 def _addresses(names: Iterable[str], scope: Scope) -> list[str]:
-    found = {address for name in names if name in scope.pods for address in scope.pods[name].addresses}
+    found: set[str] = set()
+    for name in names:
+        if name in scope.pods:
+            found.update(scope.pods[name].addresses)
     return sorted(found)[:MAX_ADDRESSES]
 
 
@@ -106,8 +114,7 @@ def _check_sidecar(spec: HttpFaultSpec, at: PodAt) -> None:
             "MeshSidecar",
             f"{problem}, so `callers` would match none: leave it out, or use `match.headers` instead",
         )
-    probes = (container.get(kind) or {} for container in at.containers for kind in _PROBE_KINDS)
-    if any(probe.get("exec") for probe in probes):
+    if any(probe.get("exec") for probe in _list_probes(at)):
         raise Refusal(
             "MeshSidecar",
             f"{problem}, and the fault spares the loopback because the pod has an exec probe: use an "
@@ -115,16 +122,24 @@ def _check_sidecar(spec: HttpFaultSpec, at: PodAt) -> None:
         )
 
 
+def _list_probes(pod: PodAt) -> list[Mapping[str, Any]]:
+    """Returns the readiness, liveness and startup probes of all of the pod's containers."""
+    probes: list[Mapping[str, Any]] = []
+    for container in pod.containers:
+        probes += [container[kind] for kind in _PROBE_KINDS if container.get(kind)]
+    return probes
+
+
 def _port_of(spec: HttpFaultSpec, at: PodAt) -> int:
-    """Raises Refusal for a name that the pod does not declare, and where there is no obvious default."""
+    """Returns the number of the port that the spec names, or else of the pod's only TCP port.
+
+    Raises Refusal for a name that the pod does not declare, and if there is no obvious default.
+    """
     if spec.port is not None and (number := port_number(at.containers, spec.port)) is not None:
         return number
-    declared = [
-        port
-        for container in at.containers
-        for port in container.get("ports") or ()
-        if port.get("protocol", "TCP") == "TCP"
-    ]
+    declared: list[Mapping[str, Any]] = []
+    for container in at.containers:
+        declared += [port for port in container.get("ports") or () if port.get("protocol", "TCP") == "TCP"]
     if spec.port is None and len(declared) == 1:
         return int(declared[0]["containerPort"])
     choices = " or ".join(str(port.get("name") or port["containerPort"]) for port in declared)
@@ -135,7 +150,7 @@ def _port_of(spec: HttpFaultSpec, at: PodAt) -> int:
 
 
 def _disguised(probes: Iterable[Mapping[str, Any]]) -> Iterator[Probe]:
-    """The HTTP probes that replace the User-Agent by which the relay would know them."""
+    """Yields the HTTP probes that replace the User-Agent by which the relay would recognize them."""
     for action in (probe["httpGet"] for probe in probes if probe.get("httpGet")):
         for header in action.get("httpHeaders") or ():
             if header["name"].lower() == "user-agent":

@@ -30,19 +30,24 @@ _MANNERS: Final = {
 
 
 def choose(fault: LieFault, scope: Scope, others: tuple[LieFault, ...]) -> None:
-    """Writes the targets into the status."""
+    """Writes the targets into the status.
+
+    Raises Refusal if they cannot lie, already do, or leave no witness.
+    """
     lie, kind = fault.spec.lie, scope.system.kind
-    able = [name for name, system in SYSTEMS.items() if lie in system.topology.lies]
-    if kind not in able:
-        raise Refusal("CannotLie", f"members of a {kind} do not know {lie}: select a {' or a '.join(able)}")
+    capable_kinds = [name for name, system in SYSTEMS.items() if lie in system.topology.lies]
+    if kind not in capable_kinds:
+        raise Refusal(
+            "CannotLie", f"members of a {kind} do not know {lie}: select a {' or a '.join(capable_kinds)}"
+        )
     choose_targets(fault.spec, fault.status, scope)
     if set(scope.members) <= targets_of(fault):
         raise Refusal("NoWitness", "all members would lie, so none could prove it: choose fewer")
     for other in others:
-        if both := sorted(targets_of(fault) & targets_of(other)):
+        if shared := sorted(targets_of(fault) & targets_of(other)):
             raise Refusal(
                 "AlreadyLying",
-                f"{other.metadata.name} makes {', '.join(both)} lie until "
+                f"{other.metadata.name} makes {', '.join(shared)} lie until "
                 f"{other.status.heals_at or 'it ends'}, and a member can tell only one lie at a time",
             )
 
@@ -70,10 +75,12 @@ async def prove(agents: "Agents", fault: LieFault, scope: Scope, active: bool) -
     """
     liars = fault.status.targets
     nodes = sorted({scope.pods[name].node for name in liars if name in scope.pods})
-    answers = await asyncio.gather(*map(agents.active, nodes))
-    states = {each.pod.name: each for answer in answers for each in answer.injections if each.id == fault.id}
+    states: dict[str, InjectionState] = {}
+    ended: list[InjectionState] = []
+    for response in await asyncio.gather(*map(agents.active, nodes)):
+        states.update({state.pod.name: state for state in response.injections if state.id == fault.id})
+        ended += [state for state in response.ended if state.id == fault.id]
     if not active:
-        ended = [each for answer in answers for each in answer.ended if each.id == fault.id]
         return _prove_stopped(fault, states, ended)
     for name in liars:
         if name not in states:
@@ -84,9 +91,9 @@ async def prove(agents: "Agents", fault: LieFault, scope: Scope, active: bool) -
 
 
 def _prove_stopped(fault: LieFault, still_lying: Iterable[str], ended: Iterable[InjectionState]) -> Proof:
-    left = [f"{name} still has the order to lie" for name in still_lying]
-    left += [f"{each.pod.name}: {each.message}" for each in ended if each.message]
-    return Proof(not left, "; ".join(left) or f"no order to lie is left on {fault.status.shown}")
+    remaining = [f"{name} still has the order to lie" for name in still_lying]
+    remaining += [f"{state.pod.name}: {state.message}" for state in ended if state.message]
+    return Proof(not remaining, "; ".join(remaining) or f"no order to lie is left on {fault.status.shown}")
 
 
 async def _prove_by_evidence(fault: LieFault, scope: Scope) -> Proof:
@@ -95,7 +102,7 @@ async def _prove_by_evidence(fault: LieFault, scope: Scope) -> Proof:
     statuses = await _statuses(scope)
     evidence = SYSTEMS[scope.system.kind].topology.lies[fault.spec.lie]
     found = {name: evidence(name, liars, len(scope.members), statuses) for name in liars}
-    if unproven := [name for name, said in found.items() if said is None]:
+    if unproven := [name for name, finding in found.items() if finding is None]:
         return Proof(False, f"the other members have no evidence against {', '.join(unproven)}")
     fault.status.measured = "; ".join(filter(None, found.values()))[:1024]
     return Proof(True, fault.status.measured)

@@ -14,6 +14,7 @@ _SLOW: Final = {"delay": {"time": "100ms"}}
 
 
 def _drawn(effect: str, *values: Any) -> NemesisFault:
+    """Returns a nemesis fault that applies this effect with one of the values, drawn at random."""
     return NemesisFault(effect, lambda members, rng: {"of": {"members": members}, effect: rng.choice(values)})
 
 

@@ -1,8 +1,9 @@
 """Collects the cluster's own addresses, which a fault on hosts outside it leaves alone."""
 
 import asyncio
-from collections.abc import Awaitable, Iterator, Sequence
+from collections.abc import Awaitable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import chain
 from typing import TYPE_CHECKING, NamedTuple
 
 from faultlab_chaos.contract.address_set import AddressSet
@@ -16,9 +17,9 @@ if TYPE_CHECKING:
 
 class ClusterAddresses(NamedTuple):
     owners: dict[str, AddressSet]
-    """By what has them, such as `a Service`."""
+    """The addresses by a description of their owner, such as `a Service`."""
     complete: bool
-    """False if namespaces that the operator may not read can have further ones."""
+    """False if there may be further addresses in namespaces that the operator may not read."""
 
     @property
     def everything(self) -> AddressSet:
@@ -28,65 +29,72 @@ class ClusterAddresses(NamedTuple):
         return found
 
     def owner_of(self, addresses: AddressSet) -> str:
-        """Returns what has some of these addresses; empty if nothing has."""
+        """Returns the description of an owner of some of these addresses, or an empty string if there is
+        none.
+        """
         return next((owner for owner, own in self.owners.items() if addresses & own), "")
 
 
 async def read(services: "Services") -> ClusterAddresses:
-    """Takes the declared ranges, and single addresses too: many network plugins ignore the nodes' ranges, and
-    give pods addresses from the same subnet as a cloud's databases. Raises NotYet."""
+    """Reads the addresses of the cluster's nodes, API server, Services and pods. Raises NotYet.
+
+    It takes the declared ranges, and single addresses too, because many network plugins ignore the nodes'
+    ranges and give pods addresses from the same subnet as a cloud's databases.
+    """
     kube, namespaces = services.kube, services.settings.watch_namespaces
 
-    async def optional(kind: str, namespace: str | None, labels: dict[str, str]) -> Sequence[Object]:
+    async def list_if_available(kind: str, namespace: str | None, labels: dict[str, str]) -> Sequence[Object]:
         with suppress(NotFound, Refused):  # An older cluster, or a namespace that is not served.
             return await kube.list(kind, namespace, labels)
         return []
 
     lists: list[Awaitable[Sequence[Object]]] = [
         kube.list("Node"),
-        optional("ServiceCIDR", None, {}),
-        optional("EndpointSlice", "default", {"kubernetes.io/service-name": "kubernetes"}),
+        list_if_available("ServiceCIDR", None, {}),
+        list_if_available("EndpointSlice", "default", {"kubernetes.io/service-name": "kubernetes"}),
         *(kube.list("Service", namespace) for namespace in namespaces or [None]),
     ]
     try:
-        nodes, service_ranges, api_server, *by_namespace = await asyncio.gather(*lists)
+        nodes, service_cidrs, api_server, *by_namespace = await asyncio.gather(*lists)
     except KubeError as error:
         raise NotYet("ClusterUnknown", f"the cluster's own addresses cannot be read: {error}") from error
-    pods = _valid([each for addresses in services.cache.pod_addresses.values() for each in addresses])
-    of_pods = _valid([each for node in nodes for each in (node.get("spec") or {}).get("podCIDRs") or ()])
-    of_services = _valid([each for declared in service_ranges for each in declared["spec"]["cidrs"]])
-    virtual = _valid([each for some in by_namespace for service in some for each in _of_service(service)])
+    flatten = chain.from_iterable
+    pod_addresses = _valid(flatten(services.cache.pod_addresses.values()))
+    pod_ranges = _valid(flatten((node.get("spec") or {}).get("podCIDRs") or () for node in nodes))
+    service_ranges = _valid(flatten(service_cidr["spec"]["cidrs"] for service_cidr in service_cidrs))
+    service_addresses = _valid(flatten(map(_of_service, flatten(by_namespace))))
     owners = {
-        "a node": _valid([each for node in nodes for each in _of_node(node)]),
-        "the API server": _valid([each for endpoints in api_server for each in _of_slice(endpoints)]),
-        "a Service": of_services | virtual,
-        "a pod": of_pods | pods,
+        "a node": _valid(flatten(map(_of_node, nodes))),
+        "the API server": _valid(flatten(map(_of_slice, api_server))),
+        "a Service": service_ranges | service_addresses,
+        "a pod": pod_ranges | pod_addresses,
     }
-    declared = bool(of_services) and not pods - of_pods
-    return ClusterAddresses(owners, complete=declared or not namespaces)
+    # Declared ranges also cover the namespaces that the operator cannot read, if the plugin keeps to them.
+    are_ranges_reliable = bool(service_ranges) and not pod_addresses - pod_ranges
+    return ClusterAddresses(owners, complete=are_ranges_reliable or not namespaces)
 
 
 def _of_node(node: Object) -> Iterator[str]:
-    for each in (node.get("status") or {}).get("addresses") or ():
-        if each["type"] in ("InternalIP", "ExternalIP"):
-            yield each["address"]
+    for address in (node.get("status") or {}).get("addresses") or ():
+        if address["type"] in ("InternalIP", "ExternalIP"):
+            yield address["address"]
 
 
 def _of_slice(endpoints: Object) -> Iterator[str]:
-    for each in endpoints.get("endpoints") or ():
-        yield from each["addresses"]
+    for endpoint in endpoints.get("endpoints") or ():
+        yield from endpoint["addresses"]
 
 
 def _of_service(service: Object) -> Iterator[str]:
     spec = service["spec"]
     yield from spec.get("clusterIPs") or [spec.get("clusterIP") or ""]
     yield from spec.get("externalIPs") or ()
-    for each in ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ():
-        yield each.get("ip") or ""
+    for ingress in ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ():
+        yield ingress.get("ip") or ""
 
 
-def _valid(texts: list[str]) -> AddressSet:
-    """Leaves out what is no address, such as the `None` of a headless Service."""
+def _valid(texts: Iterable[str]) -> AddressSet:
+    """Parses addresses and ranges, skipping anything else, such as the `None` of a headless Service."""
     intervals: list[tuple[bytes, bytes]] = []
     for text in texts:
         with suppress(ValueError):

@@ -26,12 +26,12 @@ NamePattern = Annotated[
 
 
 def bounded(field: str, example: str) -> Rule:
-    """Limits a duration to what an agent can hold packets for."""
-    value, most_s = f"duration(self.{field})", effects.MAX_DELAY_MS // 1000
+    """Returns the CEL rule that limits a duration field to the time for which an agent can delay packets."""
+    value, max_s = f"duration(self.{field})", effects.MAX_DELAY_MS // 1000
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
-        f"({value} >= duration('1ms') && {value} <= duration('{most_s}s'))",
-        f"{field} must be between 1ms and {most_s}s: write for example {field}: {example}",
+        f"({value} >= duration('1ms') && {value} <= duration('{max_s}s'))",
+        f"{field} must be between 1ms and {max_s}s: write for example {field}: {example}",
     )
 
 
@@ -94,17 +94,20 @@ class Loss(Share):
     )
 
     def effect(self) -> effects.Loss:
-        """Raises Refusal where no chain has this long-run loss."""
+        """Returns the agent's loss effect.
+
+        Raises Refusal if no chain with these bursts has this long-run loss.
+        """
         bursts = self.bursts
         if bursts is None:
             return effects.Loss(self.chance)
         inside, outside = float(bursts.percent_inside) / 100, float(bursts.percent_outside or 0) / 100
-        most = (inside * bursts.length + outside) / (bursts.length + 1)
-        if not outside < self.chance <= most:
+        max_chance = (inside * bursts.length + outside) / (bursts.length + 1)
+        if not outside < self.chance <= max_chance:
             raise Refusal(
                 "InvalidEffect",
                 f"these bursts cannot add up to a loss of {self.percent} %: write a percent above "
-                f"percentOutside and up to {most * 100:.3g}, or longer or lossier bursts",
+                f"percentOutside and up to {max_chance * 100:.3g}, or longer or lossier bursts",
             )
         leave = 1 / bursts.length
         enter = leave * (self.chance - outside) / (inside - self.chance)
@@ -150,10 +153,10 @@ class Dns(Share):
 
 
 def rate_effect(rate: str, queue: Duration | None) -> effects.Rate:
-    """Raises Refusal for a rate that an agent cannot keep."""
-    parts = re.fullmatch(_RATE, rate)
-    assert parts is not None, "the model has validated it"
-    bits_per_s = round(float(parts[1]) * {"k": 1e3, "m": 1e6, "g": 1e9}[parts[3].lower()])
+    """Parses a rate such as `10Mbit` into the agent's effect. Raises Refusal if it is out of range."""
+    match = re.fullmatch(_RATE, rate)
+    assert match is not None, "the model has validated it"
+    bits_per_s = round(float(match[1]) * {"k": 1e3, "m": 1e6, "g": 1e9}[match[3].lower()])
     if not effects.MIN_RATE_BITS_PER_S <= bits_per_s <= effects.MAX_RATE_BITS_PER_S:
         raise Refusal("InvalidEffect", f"rate {rate} is out of range: write one between 8kbit and 1Gbit")
     return effects.Rate(bits_per_s) if queue is None else effects.Rate(bits_per_s, queue.ms)

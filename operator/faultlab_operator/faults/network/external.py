@@ -2,9 +2,11 @@
 
 import asyncio
 import re
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_network
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from faultlab_chaos.contract import traffic
@@ -27,7 +29,7 @@ if TYPE_CHECKING:
 _LOOKUP_MS: Final = 2000
 _MAX_ASKED_PODS: Final = 16
 _NAME: Final = re.compile(r"([-\w]{1,63}\.)*(?![0-9]+\.?$)[-\w]{1,63}\.?", re.ASCII)
-"""A last label of digits alone is a mistyped address."""
+"""Matches a host name. A last label of digits alone is taken for a mistyped address."""
 _FAILURES: Final = {
     "timeout": "its name server does not answer",
     "unreachable": "its name server cannot be reached",
@@ -46,20 +48,24 @@ async def look_up(services: "Services", agents: "Agents", fault: NetworkFault, s
     if not hosts:
         return
     hosts, is_first = list(dict.fromkeys(hosts)), not status.external_hosts
-    written = {host: network for host in hosts if (network := network_of(host))}
+    literal_networks = {host: network for host in hosts if (network := network_of(host))}
     pods = _pods_to_ask(status.targets, scope)
-    answers = await _resolve(agents, pods, [host for host in hosts if host not in written])
-    known = {each.host: each.addresses for each in status.external_hosts}
-    new = {host: [written[host]] if host in written else _addresses(answers[host]) for host in hosts}
-    new = {host: [each for each in found if each not in known.get(host, ())] for host, found in new.items()}
-    has_range = any("/" in network for network in written.values())
+    answers = await _resolve(agents, pods, [host for host in hosts if host not in literal_networks])
+    known = {external.host: external.addresses for external in status.external_hosts}
+    new: dict[str, list[str]] = {}
+    for host in hosts:
+        current = [literal_networks[host]] if host in literal_networks else _addresses(answers[host])
+        new[host] = [address for address in current if address not in known.get(host, ())]
+    has_range = any("/" in network for network in literal_networks.values())
     if not (is_first or has_range or any(new.values())):
         return
     cluster = await cluster_addresses.read(services)
-    own = cluster.everything
-    chosen = []
+    cluster_networks = cluster.everything
+    chosen: list[ExternalHost] = []
     for host in hosts:
-        outside = [each for each in new[host] if AddressSet.of([each]) - own - NEVER_EXTERNAL]
+        outside = [
+            address for address in new[host] if AddressSet.of([address]) - cluster_networks - NEVER_EXTERNAL
+        ]
         if is_first and not new[host]:
             raise _unresolved(host, answers[host], pods)
         if is_first and not outside:
@@ -67,7 +73,8 @@ async def look_up(services: "Services", agents: "Agents", fault: NetworkFault, s
         chosen.append(
             ExternalHost(host=host, addresses=[*known.get(host, ()), *outside][-MAX_HOST_ADDRESSES:])
         )
-    exempt = (AddressSet.of(address for each in chosen for address in each.addresses) & own).networks()
+    covered = AddressSet.of(chain.from_iterable(external.addresses for external in chosen))
+    exempt = (covered & cluster_networks).networks()
     if has_range:
         _check_exemptions(exempt, cluster)
     status.external_hosts, status.exempt = chosen, exempt
@@ -76,7 +83,7 @@ async def look_up(services: "Services", agents: "Agents", fault: NetworkFault, s
 
 
 async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: bool) -> Proof:
-    """Raises AgentError."""
+    """Proves the fault by the real packets that have met it, or proves its heal. Raises AgentError."""
     targets = {name: scope.pods[name] for name in fault.status.targets if name in scope.pods}
     if not active:
         return await _prove_heal(agents, fault, targets)
@@ -85,36 +92,40 @@ async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: boo
         return Proof(False, f"its rule is missing in {names(few(missing))}")
     await measure(agents, fault, scope)
     hosts = names(few(fault.spec.external_hosts or []))
-    way = {"out": "to", "in": "from", "both": "to or from"}[fault.spec.flow]
+    preposition = {"out": "to", "in": "from", "both": "to or from"}[fault.spec.flow]
     if not fault.status.matched_traffic:
-        return Proof(False, f"it is in place, and no packet {way} {hosts} has met it so far", pending=True)
-    packets = max(
-        sum(each.seen for each in fault.status.counts if each.effect == effect.name)
-        for effect in fault.spec.wire_effects()
+        return Proof(
+            False, f"it is in place, and no packet {preposition} {hosts} has met it so far", pending=True
+        )
+    seen_by_effect: Counter[str] = Counter()
+    for count in fault.status.counts:
+        seen_by_effect[count.effect] += count.seen
+    packets = max(seen_by_effect[effect.name] for effect in fault.spec.wire_effects())
+    return Proof(
+        True, f"it has met {counted(packets, 'real packet')} {preposition} {hosts}; the lab sent none"
     )
-    return Proof(True, f"it has met {counted(packets, 'real packet')} {way} {hosts}; the lab sent none")
 
 
 async def _prove_heal(agents: "Agents", fault: NetworkFault, targets: Mapping[str, PodAt]) -> Proof:
-    left = []
+    remaining: list[str] = []
     for node in sorted({pod.node for pod in targets.values()}):
         states = (await agents.active(node)).injections
-        left += [state.pod.name for state in states if state.id == fault.id]
-        # All faults in a pod share its detour, so only that of a pod without any has to be gone.
+        remaining += [state.pod.name for state in states if state.id == fault.id]
+        # All faults in a pod share its detour, so the detour has to be gone only from pods without any fault.
         busy = {state.pod.name for state in states if state.pod.namespace == fault.target_namespace}
         free = [pod for name, pod in targets.items() if pod.node == node and pod.runs and name not in busy]
         request = traffic.FindDetours(tuple(pod.ref for pod in free))
         found = await agents.post(
             node, "/v1/traffic/detours", request, traffic.Detours, len(free) * PER_POD_MS
         )
-        left += found.pods
-    if left:
-        return Proof(False, f"its rule is still in {names(few(sorted(set(left))))}")
+        remaining += found.pods
+    if remaining:
+        return Proof(False, f"its rule is still in {names(few(sorted(set(remaining))))}")
     return Proof(True, f"its rule is gone from {counted(len(targets), 'pod')}")
 
 
 def network_of(host: str) -> str:
-    """Returns an address or a range in its usual form; an empty string for a name. Raises Refusal."""
+    """Returns an address or a range in its canonical form, or an empty string for a name. Raises Refusal."""
     with suppress(ValueError):
         network = ip_network(host, strict=False)
         return str(network if network.num_addresses > 1 else network.network_address)
@@ -128,7 +139,11 @@ def network_of(host: str) -> str:
 
 
 def _pods_to_ask(targets: Iterable[str], scope: Scope) -> list[PodAt]:
-    """One pod of each workload, which has its own DNS settings; then of each node, which may have a cache."""
+    """Chooses the pods in which to resolve names.
+
+    It takes one pod of each workload, which has its own DNS settings, and then one of each node, which may
+    have a cache.
+    """
     by_workload: dict[str, PodAt] = {}
     by_node: dict[str, PodAt] = {}
     for name in targets:
@@ -147,22 +162,26 @@ async def _resolve(
     if not pods:
         raise NotYet("NameNotFound", "none of its pods is running, so no name can be looked up")
 
-    async def ask(pod: PodAt) -> traffic.LookedUp:
+    async def look_up_in(pod: PodAt) -> traffic.LookedUp:
         request = traffic.LookUp(pod.ref, tuple(hosts), _LOOKUP_MS)
         return await agents.post(pod.node, "/v1/traffic/lookup", request, traffic.LookedUp, _LOOKUP_MS)
 
     try:
-        answers = await asyncio.gather(*map(ask, pods))
+        responses = await asyncio.gather(*map(look_up_in, pods))
     except AgentError as error:
         raise NotYet("NameNotFound", f"no name can be looked up: {error}") from error
-    return {host: [answer.names[index] for answer in answers] for index, host in enumerate(hosts)}
+    results: dict[str, list[traffic.Found]] = {}
+    for index, host in enumerate(hosts):
+        results[host] = [response.names[index] for response in responses]
+    return results
 
 
 def _addresses(answers: Iterable[traffic.Found]) -> list[str]:
-    return sorted({address for found in answers for address in found.addresses})
+    return sorted(set(chain.from_iterable(found.addresses for found in answers)))
 
 
 def _unresolved(host: str, answers: Sequence[traffic.Found], pods: Sequence[PodAt]) -> Exception:
+    """Returns NotYet if a name server failed for this host, and a Refusal if the name does not exist."""
     for pod, found in zip(pods, answers, strict=True):
         if why := _FAILURES.get(found.outcome):
             return NotYet("NameNotFound", f"{host} does not resolve in pod {pod.ref.name}: {why}")
@@ -204,11 +223,14 @@ def _check_exemptions(exempt: Sequence[str], cluster: ClusterAddresses) -> None:
 
 
 def _check_families(networks: Sequence[str], pods: Sequence[PodAt]) -> None:
-    theirs = {family(network) for network in networks}
-    ours = {family(address) for pod in pods for address in pod.addresses}
-    if ours and not ours & theirs:
+    host_families = {family(network) for network in networks}
+    pod_families: set[str] = set()
+    for pod in pods:
+        pod_families.update(map(family, pod.addresses))
+    if pod_families and not pod_families & host_families:
         raise Refusal(
             "NoCommonFamily",
-            f"its hosts have only {theirs.pop()} addresses, and its pods only {ours.pop()} ones: write the "
+            f"its hosts have only {host_families.pop()} addresses, and its pods only {pod_families.pop()} "
+            "ones: write the "
             "addresses to which the pods send",
         )

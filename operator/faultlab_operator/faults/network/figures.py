@@ -32,22 +32,28 @@ _HIT: Final = {
 class Figure(NamedTuple):
     text: str
     as_requested: bool | None = None
-    """None where there was too little traffic to measure anything."""
+    """Whether the figure is within the tolerance of the spec.
+
+    None if there was too little traffic to tell.
+    """
 
 
 async def measure(agents: "Agents", fault: NetworkFault, scope: Scope) -> None:
-    """The status keeps the counts of each epoch, so they survive restarts of agents and of the operator."""
+    """Reads the agents' packet counters into the status, and compares them with the spec.
+
+    The status keeps the counts of each epoch, so they survive restarts of agents and of the operator.
+    """
     status, nodes = fault.status, sorted(injections(fault, scope.pods))
     reading = (agents.post(node, "/v1/counters", ReadCounters(fault.id), Counters) for node in nodes)
-    counts = {(each.node, each.epoch, each.effect): each for each in status.counts}
+    counts = {(count.node, count.epoch, count.effect): count for count in status.counts}
     for node, counters in zip(nodes, await asyncio.gather(*reading), strict=True):
         for effect, counter in counters.effects.items():
             counts[node, counters.epoch, effect] = effect_count(node, counters.epoch, effect, counter)
     status.counts = list(counts.values())[-MAX_COUNTS:]
     if status.counts:
         found = list(figures(fault))
-        compared = [each.as_requested for each in found if each.as_requested is not None]
-        status.measured = "; ".join(each.text for each in found)[:1024]
+        compared = [figure.as_requested for figure in found if figure.as_requested is not None]
+        status.measured = "; ".join(figure.text for figure in found)[:1024]
         status.as_requested = all(compared) if compared else None
 
 
@@ -65,18 +71,19 @@ def effect_count(node: str, epoch: str, effect: str, counter: Counter) -> Effect
 
 
 def figures(fault: NetworkFault) -> Iterator[Figure]:
+    """Yields what the counters in the status show about each effect, and about anything that distorted it."""
     counts = fault.status.counts
     if fault.status.matched_traffic:
         for effect in fault.spec.wire_effects():
-            yield from _of_effect(effect, [each for each in counts if each.effect == effect.name])
+            yield from _of_effect(effect, [count for count in counts if count.effect == effect.name])
     else:
         yield Figure("no matching traffic")
-    for each in fault.status.external_hosts:
-        if each.host not in each.addresses:
-            yield Figure(f"{each.host} was {names(few(each.addresses))}")
-    if overflow := sum(each.overflow or 0 for each in counts):
+    for external in fault.status.external_hosts:
+        if external.host not in external.addresses:
+            yield Figure(f"{external.host} was {names(few(external.addresses))}")
+    if overflow := sum(count.overflow or 0 for count in counts):
         yield Figure(f"{counted(overflow, 'packet')} lost because a node could not keep up", False)
-    if len({(each.node, each.epoch) for each in counts}) > len({each.node for each in counts}):
+    if len({(count.node, count.epoch) for count in counts}) > len({count.node for count in counts}):
         yield Figure("packets passed unaffected while an agent or its shaper was restarted", False)
 
 
@@ -85,9 +92,9 @@ def bit_rate(bits_per_s: float) -> str:
 
 
 def _of_effect(effect: effects.Effect, counts: Sequence[EffectCount]) -> Iterator[Figure]:
-    seen, hit = sum(each.seen for each in counts), sum(each.hit for each in counts)
-    amount = sum(each.amount or 0 for each in counts)
-    seconds = sum(each.microseconds or 0 for each in counts) / 1e6
+    seen, hit = sum(count.seen for count in counts), sum(count.hit for count in counts)
+    amount = sum(count.amount or 0 for count in counts)
+    seconds = sum(count.microseconds or 0 for count in counts) / 1e6
     if isinstance(effect, effects.Rate):
         if seconds < _MIN_SATURATED_S:
             yield Figure(f"{counted(seen, 'packet')}, too few to saturate {bit_rate(effect.bits_per_s)}")
@@ -105,11 +112,12 @@ def _of_effect(effect: effects.Effect, counts: Sequence[EffectCount]) -> Iterato
             return
     if seen:
         verb, unit = _HIT[effect.name]
-        asked = effect.long_run if isinstance(effect, effects.Loss) else effect.chance
+        requested = effect.long_run if isinstance(effect, effects.Loss) else effect.chance
         text = f"{hit / seen * 100:.3g} % of {counted(seen, unit)} {verb}"
-        yield _compared(text, hit / seen, asked, f"{asked * 100:.3g} %")
+        yield _compared(text, hit / seen, requested, f"{requested * 100:.3g} %")
 
 
 def _compared(text: str, got: float, asked: float, shown: str, allowance: float = 0.0) -> Figure:
-    close = abs(got - asked) <= max(asked * TOLERANCE, allowance)
-    return Figure(text if close else f"{text} ({shown} requested)", close)
+    """Returns a figure that says whether `actual` is close to `requested`. If not, it names the latter."""
+    is_close = abs(got - asked) <= max(asked * TOLERANCE, allowance)
+    return Figure(text if is_close else f"{text} ({shown} requested)", is_close)

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager, suppress
+from itertools import chain
 from typing import NamedTuple, TypeVar
 
 from faultlab_chaos.contract import traffic
@@ -40,35 +41,45 @@ class Probe(NamedTuple):
 
 
 def paths(source: PodAt, target: PodAt) -> list[Path]:
+    """Returns a path between two pods for each address family that both have."""
     return [Path(source, target, address) for address in ways(source.addresses, target.addresses)]
 
 
 async def send(agents: AgentClient, probes: Sequence[Probe], wait_ms: int) -> list[list[traffic.Arrival]]:
-    """Returns each probe's arrivals. The probes of one node are sent in the given order."""
+    """Sends the probes, and returns each one's arrivals.
+
+    The probes of one node are sent in the given order.
+    """
 
     async def send_from(node: str, numbers: list[int]) -> None:
-        trains = tuple(_train(n, probes[n], receivers[probes[n].path.target].udp_port) for n in numbers)
+        trains = tuple(
+            _train(number, probes[number], receivers[probes[number].path.target].udp_port)
+            for number in numbers
+        )
         takes_ms = sum(train.count * (train.gap_us + 1000) for train in trains) // 1000
         await agents.post(node, "/v1/traffic/send", traffic.SendTrains(trains), traffic.Done, takes_ms)
 
     async def collect_at(node: str, numbers: list[int]) -> traffic.Arrivals:
         ids = tuple(receivers.pop(pod).id for pod in list(receivers) if pod.node == node)
-        request = traffic.CollectTrains(ids, wait_ms, {n: probes[n].expected for n in numbers})
+        request = traffic.CollectTrains(ids, wait_ms, {number: probes[number].expected for number in numbers})
         return await agents.post(node, "/v1/traffic/collect", request, traffic.Arrivals, wait_ms)
 
-    everything = range(len(probes))
+    all_numbers = range(len(probes))
     async with _receivers(agents, {probe.path.target for probe in probes}) as receivers:
-        await asyncio.gather(*(send_from(*x) for x in _by_node(everything, lambda n: probes[n].path.source)))
-        targets = _by_node(everything, lambda n: probes[n].path.target)
-        answers = await asyncio.gather(*(collect_at(*each) for each in targets))
-    arrived = {number: got for answer in answers for number, got in answer.trains.items()}
-    return [arrived.get(number, []) for number in everything]
+        senders = _by_node(all_numbers, lambda number: probes[number].path.source)
+        await asyncio.gather(*(send_from(node, numbers) for node, numbers in senders))
+        targets = _by_node(all_numbers, lambda number: probes[number].path.target)
+        responses = await asyncio.gather(*(collect_at(node, numbers) for node, numbers in targets))
+    arrivals: dict[int, list[traffic.Arrival]] = {}
+    for response in responses:
+        arrivals.update(response.trains)
+    return [arrivals.get(number, []) for number in all_numbers]
 
 
 async def connect(
     agents: AgentClient, over: Sequence[Path], marking: bytes, wait_ms: int
 ) -> list[tuple[Path, traffic.ProbeOutcome]]:
-    """Opens a TCP connection over each path and sends one message."""
+    """Opens a TCP connection over each path, sends one message, and returns each path with its outcome."""
 
     async def connect_from(node: str, some: list[Path]) -> Iterable[tuple[Path, traffic.ProbeOutcome]]:
         connections = tuple(
@@ -77,15 +88,17 @@ async def connect(
         )
         request = traffic.Connect(connections, wait_ms)
         takes_ms = wait_ms + len(some) * PER_POD_MS
-        answer = await agents.post(node, "/v1/traffic/connect", request, traffic.Outcomes, takes_ms)
-        return zip(some, answer.outcomes, strict=True)
+        response = await agents.post(node, "/v1/traffic/connect", request, traffic.Outcomes, takes_ms)
+        return zip(some, response.outcomes, strict=True)
 
     async with _receivers(agents, {path.target for path in over}) as receivers:
-        answers = await asyncio.gather(*(connect_from(*x) for x in _by_node(over, lambda path: path.source)))
-    return [pair for answer in answers for pair in answer]
+        senders = _by_node(over, lambda path: path.source)
+        results = await asyncio.gather(*(connect_from(node, group) for node, group in senders))
+    return list(chain.from_iterable(results))
 
 
 async def can_enter(agents: AgentClient, pod: PodAt) -> bool:
+    """Returns whether the pod's agent can open a socket in its network."""
     with suppress(AgentError):
         async with _receivers(agents, [pod]):
             return True
@@ -99,16 +112,16 @@ async def _receivers(
     """Opens a receiver in each pod, and afterwards closes those that are still in the dictionary."""
     receivers: dict[PodAt, traffic.Receiver] = {}
     try:
-        for node, some in _by_node(pods, lambda pod: pod):
-            request = traffic.OpenReceivers(tuple(pod.ref for pod in some))
-            wait_ms = len(some) * PER_POD_MS
+        for node, node_pods in _by_node(pods, lambda pod: pod):
+            request = traffic.OpenReceivers(tuple(pod.ref for pod in node_pods))
+            wait_ms = len(node_pods) * PER_POD_MS
             opened = await agents.post(node, "/v1/traffic/open", request, traffic.Receivers, wait_ms)
-            receivers.update(zip(some, opened.receivers, strict=True))
+            receivers.update(zip(node_pods, opened.receivers, strict=True))
         yield receivers
     finally:
-        for node, some in _by_node(receivers, lambda pod: pod):
+        for node, node_pods in _by_node(receivers, lambda pod: pod):
             with suppress(AgentError):  # They also expire by themselves.
-                closing = traffic.CollectTrains(tuple(receivers[pod].id for pod in some))
+                closing = traffic.CollectTrains(tuple(receivers[pod].id for pod in node_pods))
                 await agents.post(node, "/v1/traffic/collect", closing, traffic.Arrivals)
 
 
@@ -128,6 +141,6 @@ def _train(number: int, probe: Probe, port: int) -> traffic.Train:
 
 def _by_node(items: Iterable[T], pod_of: Callable[[T], PodAt]) -> list[tuple[str, list[T]]]:
     groups: dict[str, list[T]] = {}
-    for item in items:
-        groups.setdefault(pod_of(item).node, []).append(item)
+    for element in items:
+        groups.setdefault(pod_of(element).node, []).append(element)
     return list(groups.items())

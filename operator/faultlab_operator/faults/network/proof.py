@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from faultlab_chaos.contract import effects, traffic
 from faultlab_chaos.contract.traffic import Arrival
-from faultlab_chaos.contract.wire import PER_POD_MS
+from faultlab_chaos.contract.wire import PER_POD_MS, PodRef
 from faultlab_operator.common.edges import Sources, among, count_edges, covering, ends, pairs
 from faultlab_operator.common.formatting import counted, names
 from faultlab_operator.common.workloads import few
@@ -31,28 +31,34 @@ if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
 
 WAIT_MS: Final = 300
-"""For a datagram that nothing holds. A held one is awaited for up to twice as long."""
+"""The timeout for a datagram that no effect delays. A delayed one is awaited for up to twice as long."""
 _DATAGRAMS: Final = 3
 _RATE_TEST_S: Final = 0.02
 _MAX_RATE_TEST_BYTES: Final = 19_200
-"""Fits into the shortest queue."""
+"""The maximum size of a rate test, which fits into the shortest queue."""
 _MAX_PROBED_EDGES: Final = 128
-"""Of more affected or neighbouring edges, a sample is probed that leaves out no pod."""
+"""The limit of affected edges, and of neighbouring edges, beyond which only a sample is probed.
+
+The sample leaves out no pod.
+"""
 _CONTROL, _UNTOUCHED = "control", "untouched"
 _Arrivals = Mapping[tuple[Path, str], Sequence[Arrival]]
 """What arrived of each probe, by its path and the name of its test."""
 
 
 async def prove(agents: "Agents", fault: NetworkFault, scope: Scope, active: bool) -> Proof:
-    """Raises AgentError when nothing can be measured now."""
+    """Proves that the fault is in effect or, unless `active`, that it is gone.
+
+    Raises AgentError if nothing can be measured now.
+    """
     if fault.spec.external_hosts:
         return await external.prove(agents, fault, scope, active)
     between_pods = _prove_between_pods(agents, fault, scope, active)
     if not active:
         return await between_pods
     delay = fault.spec.delay.effect() if fault.spec.delay and not fault.spec.ports else None
-    least_ms = delay.time_ms - delay.jitter_ms if delay and delay.chance == 1 else 0
-    return await prove_with_services(agents, fault.status, scope, between_pods, least_ms)
+    min_delay_ms = delay.time_ms - delay.jitter_ms if delay and delay.chance == 1 else 0
+    return await prove_with_services(agents, fault.status, scope, between_pods, min_delay_ms)
 
 
 async def _prove_between_pods(agents: "Agents", fault: NetworkFault, scope: Scope, active: bool) -> Proof:
@@ -73,33 +79,37 @@ async def _prove_among(
 ) -> Proof:
     if fault.spec.dns is not None:
         return await _prove_names(agents, fault, pods, fault.spec.dns.failure if active else "ok")
-    own = among(fault.status.sources, pods)
-    beside = _beside(own, ends(fault.status.sources), pods) if active else own
-    hit, spared = _paths(own, pods) if active else [], _paths(beside, pods)
-    got = await _send_probes(agents, fault, hit, spared)
+    fault_edges = among(fault.status.sources, pods)
+    control_edges = _beside(fault_edges, ends(fault.status.sources), pods) if active else fault_edges
+    hit, spared = _paths(fault_edges, pods) if active else [], _paths(control_edges, pods)
+    arrivals = await _send_probes(agents, fault, hit, spared)
 
-    silent = {path for path in (*hit, *spared) if not got[path, _CONTROL]}
+    silent = {path for path in (*hit, *spared) if not arrivals[path, _CONTROL]}
     problems = [f"nothing arrives from {path}" for path in await _unexplained(agents, fault, silent)]
     hit = [path for path in hit if path not in silent]
     spared = [path for path in spared if path not in silent]
-    problems += [f"unexpected effect from {path}" for path in (*hit, *spared) if not got[path, _UNTOUCHED]]
+    problems += [
+        f"unexpected effect from {path}" for path in (*hit, *spared) if not arrivals[path, _UNTOUCHED]
+    ]
     if active:
-        problems += await _missing_effects(agents, fault, hit, got)
+        problems += await _missing_effects(agents, fault, hit, arrivals)
     if problems:
         more = f"; and {len(problems) - 4} more" if problems[4:] else ""
         return Proof(False, "; ".join(problems[:4]) + more)
 
-    skipped = _not_probed(own, beside, silent, active)
+    skipped = _not_probed(fault_edges, control_edges, silent, active)
     if not active:
         return Proof(True, f"probes pass {_edges(spared)} unaffected again{skipped}")
-    return Proof(True, f"probes show {_shown(fault, hit, got)}, and none on {_edges(spared)} nearby{skipped}")
+    return Proof(
+        True, f"probes show {_shown(fault, hit, arrivals)}, and none on {_edges(spared)} nearby{skipped}"
+    )
 
 
 async def _send_probes(
     agents: "Agents", fault: NetworkFault, hit: Sequence[Path], spared: Sequence[Path]
 ) -> _Arrivals:
     affected, applied = set(hit), fault.spec.wire_effects()
-    plan = {}
+    plan: dict[tuple[Path, str], Probe] = {}
     for path in sorted((*hit, *spared), key=str):
         for test, probe in _probes(fault, path, applied if path in affected else ()):
             plan[path, test] = probe
@@ -113,7 +123,7 @@ async def _missing_effects(
     """Returns a problem for each effect that one of the fault's own paths does not show."""
     if not hit:
         return ["none of its edges can be probed: they are cut, or their pods are not running"]
-    problems = []
+    problems: list[str] = []
     for effect in fault.spec.wire_effects():
         if isinstance(effect, effects.Reset):
             problems += await _missing_resets(agents, fault, hit)
@@ -144,7 +154,7 @@ def _not_probed(own: Sources, beside: Sources, silent: set[Path], active: bool) 
 
 
 def _beside(own: Sources, affected: frozenset[str], pods: Mapping[str, PodAt]) -> Sources:
-    """The other edges with an affected pod at one end."""
+    """Returns the edges that the fault does not cover, but that have an affected pod at one end."""
     running = frozenset(pods)
     return {
         name: (running if name in affected else running & affected).difference(own.get(name, ()), [name])
@@ -153,12 +163,17 @@ def _beside(own: Sources, affected: frozenset[str], pods: Mapping[str, PodAt]) -
 
 
 def _paths(edges: Sources, pods: Mapping[str, PodAt]) -> list[Path]:
-    """All edges or, of many, enough to reach every pod, filled up with an even sample."""
+    """Returns the paths of all edges or, of too many, enough to reach every pod, filled up with an even
+    sample.
+    """
     sample = covering(edges) if count_edges(edges) > _MAX_PROBED_EDGES else []
     if (room := _MAX_PROBED_EDGES - len(sample)) > 0:
-        every = pairs(edges)
-        sample = sorted({*sample, *every[:: math.ceil(len(every) / room) or 1]})
-    return [path for source, target in sample for path in probes.paths(pods[source], pods[target])]
+        all_pairs = pairs(edges)
+        sample = sorted({*sample, *all_pairs[:: math.ceil(len(all_pairs) / room) or 1]})
+    paths: list[Path] = []
+    for source, target in sample:
+        paths += probes.paths(pods[source], pods[target])
+    return paths
 
 
 def _edges(paths: Sequence[Path]) -> str:
@@ -168,6 +183,9 @@ def _edges(paths: Sequence[Path]) -> str:
 def _probes(
     fault: NetworkFault, path: Path, applied: Sequence[effects.Effect]
 ) -> Iterator[tuple[str, Probe]]:
+    """Yields each test's name and probe for one path: a control, one for each effect, and one to pass
+    untouched.
+    """
     ports = fault.spec.ports
     port = ports[0] if ports else None
     yield _CONTROL, Probe(path, traffic.BYPASS, _DATAGRAMS, _DATAGRAMS)
@@ -195,7 +213,7 @@ def _shape(effect: effects.Effect) -> tuple[int, int]:
 
 
 def _hold_ms(effect: effects.Effect) -> float:
-    """Returns the least time that the effect adds to its test."""
+    """Returns the minimum time that the effect adds to its test."""
     match effect:
         case effects.Delay():
             return effect.time_ms
@@ -208,25 +226,28 @@ def _hold_ms(effect: effects.Effect) -> float:
 
 
 def _acts(effect: effects.Effect, test: Sequence[Arrival], control: Sequence[Arrival]) -> bool:
-    """Times have only a lower bound here: a busy node makes single probes late, but never early."""
-    least_ms = _hold_ms(effect) * (1 - TOLERANCE)
+    """Returns whether the test datagrams show the effect, compared with the control datagrams.
+
+    Times have only a lower bound here: a busy node makes single probes late, but never early.
+    """
+    min_ms = _hold_ms(effect) * (1 - TOLERANCE)
     if not test:
         return isinstance(effect, effects.Loss) or _hold_ms(effect) > WAIT_MS
     match effect:
         case effects.Corrupt():
-            return not any(each.intact for each in test)
+            return not any(arrival.intact for arrival in test)
         case effects.Duplicate():
-            return len(test) > len({each.sequence for each in test})
+            return len(test) > len({arrival.sequence for arrival in test})
         case effects.Rate():
-            return _extra_ms([Arrival(0, test[0].sent_ns, test[-1].received_ns)], control) >= least_ms
+            return _extra_ms([Arrival(0, test[0].sent_ns, test[-1].received_ns)], control) >= min_ms
         case effects.Delay() | effects.Reorder():
-            return _extra_ms(test, control) >= least_ms
+            return _extra_ms(test, control) >= min_ms
         case _:
             return False
 
 
 def _extra_ms(test: Sequence[Arrival], control: Sequence[Arrival]) -> float:
-    return min(each.transit_ms for each in test) - min(each.transit_ms for each in control)
+    return min(arrival.transit_ms for arrival in test) - min(arrival.transit_ms for arrival in control)
 
 
 async def _unexplained(agents: "Agents", fault: NetworkFault, silent: set[Path]) -> list[Path]:
@@ -236,13 +257,19 @@ async def _unexplained(agents: "Agents", fault: NetworkFault, silent: set[Path])
 
 
 async def _under_other_faults(agents: "Agents", fault: NetworkFault, pods: Iterable[PodAt]) -> set[str]:
-    answers = await asyncio.gather(*(agents.active(node) for node in {pod.node for pod in pods}))
-    others = (state.pod for answer in answers for state in answer.injections if state.id != fault.id)
-    return {pod.name for pod in others if pod.namespace == fault.target_namespace}
+    """Returns the names of the pods on the same nodes and in this namespace that another fault affects."""
+    nodes = {pod.node for pod in pods}
+    others: list[PodRef] = []
+    for response in await asyncio.gather(*map(agents.active, nodes)):
+        others += [state.pod for state in response.injections if state.id != fault.id]
+    return {other.name for other in others if other.namespace == fault.target_namespace}
 
 
 async def _missing_resets(agents: "Agents", fault: NetworkFault, paths: list[Path]) -> list[str]:
-    """Handshakes are ordinary traffic. One that another effect drops or delays proves nothing either way."""
+    """Opens a test connection over each path, and returns a problem for each that is not reset.
+
+    Handshakes are ordinary traffic. One that another effect drops or delays proves nothing either way.
+    """
     round_trip_ms = 2 * math.ceil(sum(map(_hold_ms, fault.spec.wire_effects())))
     wait_ms = min(2 * WAIT_MS + 2 * round_trip_ms, traffic.MAX_WAIT_MS)
     outcomes = await probes.connect(agents, paths, traffic.marking(fault.id, "reset"), wait_ms)
@@ -255,15 +282,15 @@ async def _missing_resets(agents: "Agents", fault: NetworkFault, paths: list[Pat
 async def _prove_names(
     agents: "Agents", fault: NetworkFault, pods: Mapping[str, PodAt], expected: traffic.ProbeOutcome
 ) -> Proof:
-    """Each pod asks its name server for a name that exists: as a test of this fault, and as a control."""
+    """Proves a DNS fault: each pod looks up a name that exists, once as a test and once as a control."""
 
     wait_ms = WAIT_MS + len(pods) * PER_POD_MS
 
     async def problem_in(name: str, pod: PodAt) -> str:
         queries = (traffic.Query(pod.ref, tests=fault.id), traffic.Query(pod.ref, tests=_CONTROL))
         request = traffic.Resolve(queries, WAIT_MS)
-        answer = await agents.post(pod.node, "/v1/traffic/resolve", request, traffic.Outcomes, wait_ms)
-        (test, control), wanted = answer.outcomes, expected if name in fault.status.targets else "ok"
+        response = await agents.post(pod.node, "/v1/traffic/resolve", request, traffic.Outcomes, wait_ms)
+        (test, control), wanted = response.outcomes, expected if name in fault.status.targets else "ok"
         if control != "ok":
             return f"lookups in {name} end in {control} even without this fault"
         return "" if test == wanted else f"a lookup in {name} ended in {test}, not in {wanted}"
@@ -271,7 +298,9 @@ async def _prove_names(
     targets = [name for name in fault.status.targets if name in pods]
     if not targets:
         return Proof(expected == "ok", "none of its pods is running")
-    problems = [each for each in await asyncio.gather(*itertools.starmap(problem_in, pods.items())) if each]
+    problems = [
+        problem for problem in await asyncio.gather(*itertools.starmap(problem_in, pods.items())) if problem
+    ]
     if problems:
         return Proof(False, "; ".join(problems[:4]))
     if expected == "ok":

@@ -1,5 +1,6 @@
 """NetworkFault: links between pods are slow, lossy or narrow for a while."""
 
+from itertools import chain
 from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
@@ -31,6 +32,7 @@ Network = Annotated[str, Field(max_length=49)]
 
 
 def _has_any(*fields: str) -> str:
+    """Returns the CEL expression that any of these fields is set."""
     return f"({' || '.join(f'has(self.{field})' for field in fields)})"
 
 
@@ -144,7 +146,7 @@ class NetworkFaultSpec(FaultSpec):
 
     @property
     def flow(self) -> Literal["both", "in", "out"]:
-        """`direction`, or its default."""
+        """The value of `direction`, or its default."""
         return self.direction or ("out" if self.towards or self.external_hosts else "both")
 
     @property
@@ -157,7 +159,7 @@ class NetworkFaultSpec(FaultSpec):
 
     @property
     def summary(self) -> str:
-        """The effects in a line: `delay 100ms ± 20ms, loss 10 %`."""
+        """The effects in one line, such as `delay 100ms ± 20ms, loss 10 %`."""
         given = [f"{name} {value}" for name in (*_ON_PACKETS, "dns") if (value := getattr(self, name))]
         ports = f" on port {' and '.join(map(str, self.ports))}" if self.ports else ""
         return ", ".join(given) + ports
@@ -174,7 +176,7 @@ class NetworkFaultSpec(FaultSpec):
             wire.Reset(self.reset.chance) if self.reset else None,
             wire.Dns(self.dns.chance, tuple(self.dns.names), self.dns.failure) if self.dns else None,
         )
-        return tuple(each for each in effects_or_none if each is not None)
+        return tuple(effect for effect in effects_or_none if effect is not None)
 
 
 class DegradedEdge(Model):
@@ -253,12 +255,12 @@ class NetworkFaultStatus(TargetedStatus):
 
     @property
     def sources(self) -> Sources:
-        """The same edges, as the pods whose packets arrive degraded at each pod."""
+        """The degraded edges, as the pods whose packets arrive degraded at each pod."""
         return sources_by_target(self.degraded) if self.edge_matrix is None else self.edge_matrix.sources
 
     @property
     def external_networks(self) -> tuple[str, ...]:
-        return tuple(address for each in self.external_hosts for address in each.addresses)
+        return tuple(chain.from_iterable(external.addresses for external in self.external_hosts))
 
     @property
     def exempt_networks(self) -> tuple[str, ...]:
@@ -266,7 +268,7 @@ class NetworkFaultStatus(TargetedStatus):
 
     @property
     def matched_traffic(self) -> bool | None:
-        return any(each.seen for each in self.counts) if self.counts else None
+        return any(count.seen for count in self.counts) if self.counts else None
 
 
 class NetworkFault(FaultResource):

@@ -1,8 +1,9 @@
-"""Chooses the edges of a network fault, stores them in its status and builds the injections. Pure."""
+"""Chooses the edges of a network fault, stores them in its status and builds the injections. No I/O."""
 
 import random
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from itertools import product
 
 from faultlab.contract.run import CutEdge
 from faultlab_chaos.contract.wire import AnyInjection, ExternalHosts, NetworkInjection, ShapedPod
@@ -19,9 +20,12 @@ from faultlab_operator.faults.roles import check_member_limit, members_of
 
 
 def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] = ()) -> None:
-    """Other network faults are no obstacle: their effects add up."""
+    """Writes the targets and edges into the status. Raises Refusal or NotYet.
+
+    Other network faults are no obstacle: their effects add up.
+    """
     spec, status = fault.spec, fault.status
-    spec.wire_effects()
+    spec.wire_effects()  # Only to raise Refusal for invalid effects.
     near, far = spec.sides
     before = status.targets
     if not before or (near is not None and near.follow):
@@ -38,8 +42,10 @@ def choose(fault: NetworkFault, scope: Scope, _others: tuple[NetworkFault, ...] 
         return
     if status.targets != before or (far.follow if far else spec.follows):
         status.towards = _far_side(spec, status.targets, scope, status.seed or 0)
-    outgoing = {(one, other) for one in status.targets for other in status.towards if one != other}
-    incoming = {(other, one) for one, other in outgoing}
+    outgoing = {
+        (source, target) for source, target in product(status.targets, status.towards) if source != target
+    }
+    incoming = {(target, source) for source, target in outgoing}
     edges = {"out": outgoing, "in": incoming, "both": outgoing | incoming}[spec.flow]
     if not edges:
         raise Refusal(
@@ -61,21 +67,25 @@ def touches(fault: NetworkFault) -> frozenset[str]:
 
 
 def injections(fault: NetworkFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
-    """Each edge is shaped in the pod where its packets arrive, or else where they leave the cluster."""
+    """Builds each node's injection.
+
+    Each edge is shaped in the pod where its packets arrive, or else where they leave the cluster.
+    """
     spec, status = fault.spec, fault.status
     in_targets = spec.dns is not None or bool(spec.external_hosts)
     sources = dict.fromkeys(status.targets, frozenset[str]()) if in_targets else status.sources
     # The pods of one side share their peers.
-    peers = {
-        some: tuple(pods[name].addresses for name in sorted(some) if name in pods)
-        for some in set(sources.values())
-    }
+    peers: dict[frozenset[str], tuple[tuple[str, ...], ...]] = {}
+    for senders in set(sources.values()):
+        peers[senders] = tuple(pods[name].addresses for name in sorted(senders) if name in pods)
     by_node: dict[str, list[ShapedPod]] = {}
     for name in sorted(sources.keys() & pods.keys()):
-        own = sources[name]
-        services = tuple(tuple(each.addresses) for each in unheard_services(status, own))
-        if peers[own] or in_targets:
-            by_node.setdefault(pods[name].node, []).append(ShapedPod(pods[name].ref, peers[own], services))
+        senders = sources[name]
+        services = tuple(tuple(service.addresses) for service in unheard_services(status, senders))
+        if peers[senders] or in_targets:
+            by_node.setdefault(pods[name].node, []).append(
+                ShapedPod(pods[name].ref, peers[senders], services)
+            )
     effects, ports = spec.wire_effects(), tuple(spec.ports or ())
     external = _external_hosts(fault)
     return {
@@ -94,6 +104,7 @@ def _external_hosts(fault: NetworkFault) -> ExternalHosts | None:
 
 
 def _far_side(spec: NetworkFaultSpec, targets: list[str], scope: Scope, seed: int) -> list[str]:
+    """Returns the pods at the other end of the targets' links. Raises Refusal or NotYet."""
     if spec.peers == "clients" and not scope.load_pods:
         raise NotYet("NoClients", f"no LoadTest loads {scope.system.name}, so it has no clients")
     clients = [] if spec.peers == "members" else list(scope.load_pods)
@@ -119,15 +130,15 @@ def _describe(targets: list[str], towards: list[str], direction: str, scope: Sco
         return f"all links among {near}"
     if set(members) <= set(towards):
         far = names(["all other members", *(name for name in towards if name not in members)])
-    links = "the link" if len(targets) == len(towards) == 1 else "the links"
+    is_single_link = len(targets) == len(towards) == 1
     if direction == "both":
-        return (
-            f"the link between {near} and {far}" if links == "the link" else f"the links of {near} with {far}"
-        )
+        return f"the link between {near} and {far}" if is_single_link else f"the links of {near} with {far}"
+    links = "the link" if is_single_link else "the links"
     return f"{links} from {near} to {far}" if direction == "out" else f"{links} from {far} to {near}"
 
 
 def _remarks(spec: NetworkFaultSpec) -> Iterator[str]:
+    """Yields notes on how programs experience the spec's effects."""
     if spec.duplicate or spec.reorder or (spec.delay and spec.delay.jitter):
         yield (
             "TCP discards duplicates and restores the order of packets, so a program behind it sees only "

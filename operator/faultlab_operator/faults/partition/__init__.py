@@ -34,7 +34,7 @@ FAULT: Final = FaultKind(
     obstacles=OBSTACLES,
     nemesis=(
         NemesisFault("partition", lambda members, _: _minority(members)),
-        NemesisFault("oneWay", lambda members, chance: _minority(members, chance.choice(("in", "out")))),
+        NemesisFault("oneWay", lambda members, rng: _minority(members, rng.choice(("in", "out")))),
         NemesisFault("flapping", lambda members, _: {**_minority(members), "flapping": {}}),
     ),
     gestures=(

@@ -1,6 +1,7 @@
-"""Turns the cut edges in a partition's status into injections. Pure."""
+"""Turns the cut edges in a partition's status into injections. Does no I/O."""
 
 from collections.abc import Mapping
+from itertools import chain
 
 from faultlab_chaos.contract.wire import AnyInjection, DropRule, PartitionInjection
 from faultlab_operator.common.edges import ends
@@ -11,14 +12,14 @@ from faultlab_operator.faults.pods import PodAt, family
 
 
 def ends_of(partition: NetworkPartition) -> frozenset[str]:
-    """The pods at the ends of its cut edges."""
+    """Returns the pods at the ends of the partition's cut edges."""
     return ends(partition.status.unheard)
 
 
 def injections(partition: NetworkPartition, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
-    """Builds each node's injection: the sources whose packets its pods drop.
+    """Builds each node's injection, with a drop rule for each of its pods that is cut off from others.
 
-    Pods that do not run have no place in it: they cannot hear anybody, and come in when they run again.
+    Pods that are not running get no rule: they cannot receive anything, and are added when they run again.
     """
     status = partition.status
     unheard = status.unheard
@@ -26,15 +27,18 @@ def injections(partition: NetworkPartition, pods: Mapping[str, PodAt]) -> dict[s
     addresses = {sources: _addresses(sources, pods) for sources in set(unheard.values())}
     by_node: dict[str, list[DropRule]] = {}
     for name in sorted(unheard.keys() & pods.keys()):
-        at, (ipv4, ipv6) = pods[name], addresses[unheard[name]]
-        services = tuple(one for each in unheard_services(status, unheard[name]) for one in each.addresses)
+        pod = pods[name]
+        ipv4, ipv6 = addresses[unheard[name]]
+        services = unheard_services(status, unheard[name])
+        cluster_ips = tuple(chain.from_iterable(service.addresses for service in services))
         if ipv4 or ipv6:
-            by_node.setdefault(at.node, []).append(DropRule(at.ref, ipv4, ipv6, services))
-    return {node: PartitionInjection(partition.id, LEASE_MS, tuple(deaf)) for node, deaf in by_node.items()}
+            by_node.setdefault(pod.node, []).append(DropRule(pod.ref, ipv4, ipv6, cluster_ips))
+    return {node: PartitionInjection(partition.id, LEASE_MS, tuple(rules)) for node, rules in by_node.items()}
 
 
 def _addresses(names: frozenset[str], pods: Mapping[str, PodAt]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """The IPv4 and the IPv6 addresses of those that run."""
-    found = sorted({address for name in names if name in pods for address in pods[name].addresses})
-    ipv4 = tuple(each for each in found if family(each) == "IPv4")
-    return ipv4, tuple(each for each in found if family(each) == "IPv6")
+    """Returns the sorted IPv4 addresses and the sorted IPv6 addresses of the named pods that are running."""
+    addresses = sorted(set(chain.from_iterable(pods[name].addresses for name in names if name in pods)))
+    ipv4 = tuple(address for address in addresses if family(address) == "IPv4")
+    ipv6 = tuple(address for address in addresses if family(address) == "IPv6")
+    return ipv4, ipv6

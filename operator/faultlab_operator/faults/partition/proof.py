@@ -1,13 +1,13 @@
-"""Proof that a partition is active, or is gone: one-way datagrams over its edges.
+"""Proves that a partition is active, or is gone, by sending one-way datagrams over its edges.
 
 A probe of an edge is a datagram with a nonce, sent in the source pod's network namespace to a socket in the
-target pod's; between pods with IPv4 and IPv6 addresses there is one of each family. A cut edge must swallow
-it and an edge left alone must deliver it, each direction for itself: the presence of our own rule proves
-nothing, and neither does a TCP connection that needs both directions.
+target pod's. Between pods with IPv4 and IPv6 addresses there is one for each family. A cut edge must drop the
+probe and any other edge must deliver it, in each direction separately. The presence of our own rule proves
+nothing, and neither does a TCP connection, which needs both directions.
 
-A system of more than 32 members has too many edges for that. Each pod has one rule, which the kernel takes
-whole or not at all, so every pod gets a probe that its rule must drop and one that it must let in, and sends
-one of each.
+A system of more than 32 members has too many edges for that. Each pod has one rule, which the kernel applies
+atomically, so every pod gets a probe that its rule must drop and one that it must accept, and sends one of
+each.
 """
 
 from typing import TYPE_CHECKING
@@ -24,9 +24,10 @@ if TYPE_CHECKING:
 
 
 async def prove(agents: "Agents", partition: NetworkPartition, scope: Scope, active: bool) -> Proof:
-    """One round over the edges among the system's members and loads. Raises AgentError.
+    """Proves the partition or, unless `active`, its heal, by one round of probes among members and loads.
 
-    A pod that is just waiting to be started again is asked only where the partition itself cuts it off.
+    A pod that is waiting to be restarted is probed only on the edges that the partition cuts. Raises
+    AgentError.
     """
     between_pods = _prove_between_pods(agents, partition, scope, active)
     return await (
@@ -37,20 +38,20 @@ async def prove(agents: "Agents", partition: NetworkPartition, scope: Scope, act
 async def _prove_between_pods(
     agents: "Agents", partition: NetworkPartition, scope: Scope, active: bool
 ) -> Proof:
-    own = among(partition.status.unheard, scope.pods)
-    others = _other_edges(scope, own)
+    cut_edges = among(partition.status.unheard, scope.pods)
+    others = _other_edges(scope, cut_edges)
     sampled = len(scope.members) > MAX_FULLY_PROBED
     choose = covering if sampled else pairs
-    probed, beside = [Edge(*each) for each in choose(own)], [Edge(*each) for each in choose(others)]
-    cut, left = (probed, beside) if active else ([], [*probed, *beside])
-    found = await probe(agents, scope.pods, cut, left)
+    probed, control = [Edge(*pair) for pair in choose(cut_edges)], [Edge(*pair) for pair in choose(others)]
+    cut, uncut = (probed, control) if active else ([], [*probed, *control])
+    found = await probe(agents, scope.pods, cut, uncut)
     if not found.holds:
         return Proof(False, found.describe())
     if not sampled:
         dropped = f"{len(cut)} edges drop datagrams, all others deliver them"
         return Proof(True, dropped if active else "datagrams pass every edge again")
-    of_cut = f"{len(probed):,} of the {count_edges(own):,} cut edges"
-    of_others = f"{len(beside):,} of the {count_edges(others):,} others"
+    of_cut = f"{len(probed):,} of the {count_edges(cut_edges):,} cut edges"
+    of_others = f"{len(control):,} of the {count_edges(others):,} others"
     result = f"{of_cut} drop datagrams and {of_others} deliver them"
     if not active:
         result = f"datagrams pass {of_cut} again, and {of_others}"
@@ -62,7 +63,10 @@ async def _prove_between_pods(
 
 
 def _other_edges(scope: Scope, cut: Sources) -> Sources:
-    """Member to member, and between members and load pods; load pods do not talk to each other."""
+    """Returns the uncut edges among running members, and between them and load pods.
+
+    Edges between two load pods are left out, because load pods do not talk to each other.
+    """
     running = frozenset(name for name, pod in scope.pods.items() if pod.runs)
     members = running.intersection(scope.members)
     return {

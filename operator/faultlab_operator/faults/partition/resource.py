@@ -279,7 +279,7 @@ class NetworkPartitionStatus(FaultStatus):
 
     @property
     def unheard(self) -> Sources:
-        """The same edges, as the pods that each pod does not hear."""
+        """The cut edges, as the pods whose packets each pod drops."""
         return sources_by_target(self.severed) if self.cut_matrix is None else self.cut_matrix.sources
 
     @property

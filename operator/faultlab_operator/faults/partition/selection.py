@@ -1,7 +1,7 @@
 """Chooses the edges that a partition cuts, from its spec and the current members.
 
-Pure. Where several members fit, the seed chooses, so that a run can be repeated. Raises Refusal for what
-can never be done and NotYet for what may be possible in a moment.
+Does no I/O. Where several members fit, the seed chooses, so that a run can be repeated. Raises Refusal for
+what can never be done, and NotYet for what may be possible soon.
 """
 
 import itertools
@@ -37,7 +37,7 @@ class Selection:
     cut_off: tuple[str, ...]
     """Members on the cut-off side; empty for topologies that have none (majoritiesRing)."""
     grudge: Grudge
-    """Among members and load pods."""
+    """The cut among members and load pods."""
     leader: str | None
 
     @property
@@ -46,7 +46,10 @@ class Selection:
 
 
 def choose(partition: NetworkPartition, scope: Scope, others: tuple[NetworkPartition, ...]) -> None:
-    """Writes the sides into the status. One partition a system at a time: no probe could tell two apart."""
+    """Writes the sides and the cut edges into the status. Raises Refusal or NotYet.
+
+    A system can have only one partition at a time, because no probe could distinguish two.
+    """
     for other in others:
         metadata, until = other.metadata, other.status.heals_at or "it ends"
         raise Refusal(
@@ -75,7 +78,10 @@ def select(
     seed: int,
     zones: Mapping[str, list[str]] | None = None,
 ) -> Selection:
-    """Resolves roles and topology; `zones` are those of the nodes' labels. Raises Refusal or NotYet."""
+    """Resolves the spec's roles and topology to a cut. Raises Refusal or NotYet.
+
+    `zones` lists the members of each zone, as the nodes' labels define them.
+    """
     if spec.topology.type == "clients":
         return _clients(spec, members, load_pods, random.Random(seed))
     if len(members.names) < MIN_MEMBERS:
@@ -90,15 +96,16 @@ def select(
         raise Refusal("BadTopology", str(error)) from error
     check_member_limit(spec, len(cut_off) or len(ends(grudge)))
     _cuts_something(spec, grudge)
-    kept_from = _kept_from_clients(spec, members, cut_off)
-    if kept_from and load_pods:
-        grudge = grudges.merge(grudge, grudges.separate(load_pods, kept_from))
+    unreachable_for_clients = _kept_from_clients(spec, members, cut_off)
+    if unreachable_for_clients and load_pods:
+        grudge = grudges.merge(grudge, grudges.separate(load_pods, unreachable_for_clients))
     return Selection(cut_off, grudge, members.leader)
 
 
 def _topology(
     spec: NetworkPartitionSpec, members: Members, zones: Mapping[str, list[str]], choose: random.Random
 ) -> tuple[tuple[str, ...], Grudge]:
+    """Returns the members on the cut-off side, and the grudge, for the spec's topology."""
     topology, nodes = spec.topology, list(members.names)
     direction = topology.direction or "both"
     chosen = members_of(spec.aim(topology.with_), members, choose)
@@ -156,11 +163,12 @@ def _towards(topology: Topology, members: Members, chosen: list[str], choose: ra
     towards = members_of(topology.towards, members, choose)
     if topology.towards is None:
         towards = [name for name in members.names if name not in chosen]
-    itself = sorted(set(chosen) & set(towards))
-    if itself:
+    on_both_sides = sorted(set(chosen) & set(towards))
+    if on_both_sides:
         raise Refusal(
             "SelfPartition",
-            f"{', '.join(itself)} cannot be cut off from itself: write different members in with and towards",
+            f"{', '.join(on_both_sides)} cannot be cut off from itself: write different members in with and "
+            "towards",
         )
     return towards
 
@@ -173,9 +181,10 @@ def _one_way(topology: Topology, members: Members, chosen: list[str], choose: ra
 
 
 def _groups(topology: Topology, nodes: list[str]) -> tuple[tuple[str, ...], Grudge]:
+    """Returns the members outside the largest group, and the grudge that separates all groups."""
     named = topology.groups or []
     cut = grudges.groups(nodes, named)
-    listed = {name for group in named for name in group}
+    listed = set(itertools.chain.from_iterable(named))
     all_groups = [*named, [name for name in nodes if name not in listed]]
     largest = max(all_groups, key=len)
     return tuple(name for name in nodes if name not in largest), cut
@@ -202,7 +211,7 @@ def _cuts_something(spec: NetworkPartitionSpec, grudge: Grudge) -> None:
 
 
 def _kept_from_clients(spec: NetworkPartitionSpec, members: Members, cut_off: Sequence[str]) -> list[str]:
-    """The members that load clients are not to reach."""
+    """Returns the members that load clients must not reach, according to `spec.clients`."""
     if spec.clients == "both":
         return []
     if not cut_off:
@@ -219,17 +228,17 @@ def _kept_from_clients(spec: NetworkPartitionSpec, members: Members, cut_off: Se
 def _describe(spec: NetworkPartitionSpec, scope: Scope, selection: Selection) -> str:
     topology = spec.topology.type
     if topology == "bridge":
-        shown = _bridge(scope, selection)
+        description = _bridge(scope, selection)
     elif topology == "clients" or (topology == "isolate" and spec.topology.towards):
         far = sorted(ends(selection.grudge) - set(selection.cut_off))
-        shown = f"{_side(selection.cut_off, scope)} | {_side(far, scope)} ({topology})"
+        description = f"{_side(selection.cut_off, scope)} | {_side(far, scope)} ({topology})"
     else:
-        shown = f"{_shape(scope, selection)} ({topology})"
-    return f"{shown}, flapping" if spec.flapping else shown
+        description = f"{_shape(scope, selection)} ({topology})"
+    return f"{description}, flapping" if spec.flapping else description
 
 
 def _bridge(scope: Scope, selection: Selection) -> str:
-    """The member in the middle hears both halves, so it is listed in neither."""
+    """Describes a bridge's two halves. The member in the middle hears both, so it is listed in neither."""
     unheard = {
         name for name, sources in selection.grudge.items() if not sources.isdisjoint(selection.cut_off)
     }
@@ -240,7 +249,9 @@ def _bridge(scope: Scope, selection: Selection) -> str:
 
 def _shape(scope: Scope, selection: Selection) -> str:
     """Describes which members can still reach each other."""
-    cut = (CutEdge(source, target) for target, sources in selection.grudge.items() for source in sources)
+    cut: list[CutEdge] = []
+    for target, sources in selection.grudge.items():
+        cut += [CutEdge(source, target) for source in sources]
     groups = Reachability(scope.members, cut).groups() or ()
     if len(groups) <= 2:
         if not selection.cut_off:
@@ -254,13 +265,13 @@ def _side(pods: Sequence[str], scope: Scope) -> str:
 
 
 def _share_a_family(scope: Scope) -> None:
-    """Raises Refusal for two pods that do not hear each other anyway: no probe could tell a cut from that."""
+    """Raises Refusal if two pods have no address family in common, which probes would take for a cut."""
     by_families = {frozenset(map(family, pod.addresses)): pod for pod in scope.pods.values()}
-    for one, other in itertools.combinations(by_families.values(), 2):
-        if not ways(one.addresses, other.addresses):
+    for first, second in itertools.combinations(by_families.values(), 2):
+        if not ways(first.addresses, second.addresses):
             raise Refusal(
                 "NoCommonAddressFamily",
-                f"pod {one.ref.name} has only the address {one.addresses[0]} and pod {other.ref.name} only "
-                f"{other.addresses[0]}: they do not hear each other as it is; delete the one that is older "
-                "than the cluster's new address family, so that the next has both",
+                f"pod {first.ref.name} has only the address {first.addresses[0]} and pod {second.ref.name} "
+                f"only {second.addresses[0]}: they do not hear each other as it is; delete the one that is "
+                "older than the cluster's new address family, so that the next has both",
             )

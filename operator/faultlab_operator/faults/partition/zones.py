@@ -1,6 +1,7 @@
-"""Assigns members to zones, and computes partitions between zones. Pure."""
+"""Assigns members to zones, and computes partitions between zones. Does no I/O."""
 
 from collections.abc import Mapping, Sequence
+from itertools import chain
 
 from faultlab_chaos.contract import grudges
 from faultlab_chaos.contract.grudges import Grudge
@@ -31,8 +32,11 @@ def zones_by_label(topology: Topology, scope: Scope) -> dict[str, list[str]]:
 def cut_zones(
     topology: Topology, zones: Mapping[str, list[str]], members: Sequence[str], chosen: Sequence[str]
 ) -> tuple[tuple[str, ...], Grudge]:
-    """The cut-off members and the grudge; `chosen` are those of `with`. Raises Refusal and GrudgeError."""
-    listed = [name for zone in zones.values() for name in zone]
+    """Returns the cut-off members and the grudge of a partition between zones.
+
+    `chosen` are the members of `topology.with`. Raises Refusal and GrudgeError.
+    """
+    listed = set(chain.from_iterable(zones.values()))
     groups = [zones[zone] for zone in sorted(zones)]
     if unlisted := [name for name in members if name not in listed]:
         groups.append(unlisted)
@@ -49,6 +53,6 @@ def cut_zones(
         chosen = zones[topology.zone]
     if not chosen:
         return tuple(name for name in members if name not in max(groups, key=len)), all_apart
-    dark = tuple(name for group in groups if set(group) & set(chosen) for name in group)
-    rest = [name for name in members if name not in dark]
-    return dark, grudges.separate(dark, rest, topology.direction or "both")
+    cut_off = tuple(chain.from_iterable(group for group in groups if set(group) & set(chosen)))
+    rest = [name for name in members if name not in cut_off]
+    return cut_off, grudges.separate(cut_off, rest, topology.direction or "both")

@@ -10,7 +10,7 @@ from faultlab_operator.faults.pod.workloads import find_workloads
 from faultlab_operator.faults.roles import choose_targets
 
 _MAX_TARGETS: Final = 250
-"""All members of the largest system."""
+"""The maximum number of targets, which is the size of the largest system."""
 _VERBS: Final = {
     "delete": Verb("delete", "deletes", "deleted"),
     "evict": Verb("evict", "evicts", "evicted"),
@@ -26,13 +26,14 @@ def _verb_for(fault: PodFault) -> Verb:
 
 
 def _makes(fault: PodFault) -> str | None:
+    """Returns the web UI's label for affected members, or None if disruption budgets protected them all."""
     pods = fault.status.pods
     return None if pods and all(pod.protected for pod in pods) else _VERBS[fault.spec.action].done
 
 
 def _ended_containers(fault: PodFault) -> frozenset[str]:
     protected = {pod.name for pod in fault.status.pods if pod.protected}
-    return frozenset(each.id for each in fault.status.containers if each.pod not in protected)
+    return frozenset(container.id for container in fault.status.containers if container.pod not in protected)
 
 
 FAULT: Final[FaultKind[PodFault]] = FaultKind(

@@ -1,4 +1,4 @@
-"""Derives from a list of pods how far their replacement has come. Pure.
+"""Derives from a list of pods how far their replacement has come. Does no I/O.
 
 Pods are told apart by uid, because a StatefulSet's successor has the name of the pod that it replaces.
 """
@@ -34,7 +34,10 @@ KUBELET_DELAY: Final = timedelta(seconds=10)
 
 
 def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earliest: datetime) -> None:
-    """Updates the old pods and the successors. A removal that is new is dated `earliest`."""
+    """Updates the old pods and the successors in the status.
+
+    A newly seen removal gets the time `earliest`.
+    """
     by_uid = {pod["metadata"]["uid"]: pod for pod in pods}
     for old in status.pods:
         pod = by_uid.get(old.uid)
@@ -45,8 +48,8 @@ def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earli
             old.removed_at = old.removed_at or rfc3339(earliest)
             grace = timedelta(seconds=pod["metadata"].get("deletionGracePeriodSeconds") or 0)
             old.grace_ends_at = rfc3339(parse_rfc3339(old.removed_at) + grace)
-    known = {each.uid: each for each in status.successors}
-    successors = []
+    known = {successor.uid: successor for successor in status.successors}
+    successors: list[Successor] = []
     for workload in status.workloads:
         before = set(workload.pods)
         for uid, pod in by_uid.items():
@@ -59,7 +62,7 @@ def observe(status: PodFaultStatus, pods: Sequence[Object], now: datetime, earli
 def _successor(pod: Object, workload: Workload, known: Successor | None, now: str) -> Successor:
     # A Job's successor may be done before anybody sees it Ready.
     ready = pod_is_ready(pod) or (pod.get("status") or {}).get("phase") == "Succeeded"
-    restarts = sum(each.get("restartCount", 0) for each in container_statuses(pod))
+    restarts = sum(container.get("restartCount", 0) for container in container_statuses(pod))
     stayed_ready = known.ready_at if known is not None and known.restarts == restarts else None
     return Successor(
         name=pod["metadata"]["name"],
@@ -80,7 +83,7 @@ def _why_not_ready(pod: Object) -> str:
 
 
 def deadline(fault: PodFault) -> datetime:
-    """When the lab stops waiting: `duration` after the latest old pod has gone, or should have."""
+    """Returns when the lab stops waiting: `duration` after the last old pod has gone, or should have gone."""
     assert fault.status.injected_at is not None
     duration = timedelta(milliseconds=fault.spec.duration.ms)
     ends = [parse_rfc3339(fault.status.injected_at) + duration]
@@ -100,27 +103,27 @@ def effect(fault: PodFault, *, final: bool) -> Proof:
 
 
 def _effect_of_restart(status: PodFaultStatus, *, final: bool) -> Proof:
-    """Holds once each workload has lost a pod or, at the end, has a rollout that is stuck."""
-    said = _describe_gone(status)
+    """Succeeds once each workload has lost a pod or, at the end, has a rollout that is stuck."""
+    clauses = _describe_gone(status)
     for workload in status.workloads:
         if any(pod.gone_at and pod.workload_uid == workload.uid for pod in status.pods):
             continue
         # A rollout keeps its old pods for as long as the new ones are not Ready.
         if not final or all(pod.ready_at for pod in _successors_of(status, workload)):
             return Proof(False, f"no pod of {workload.shown} is gone yet")
-        said.append(f"the rollout of {workload.shown} began and is stuck")
-    return Proof(True, "; ".join(said))
+        clauses.append(f"the rollout of {workload.shown} began and is stuck")
+    return Proof(True, "; ".join(clauses))
 
 
 def _effect_of_removal(status: PodFaultStatus) -> Proof:
-    """Holds once each pod is gone or was protected by a disruption budget."""
-    said = _describe_gone(status)
-    if left := [pod for pod in status.pods if not pod.gone_at and not pod.protected]:
-        return Proof(False, f"{was(few([pod.name for pod in left]))} still there")
+    """Succeeds once each pod is gone or was protected by a disruption budget."""
+    clauses = _describe_gone(status)
+    if remaining := [pod for pod in status.pods if not pod.gone_at and not pod.protected]:
+        return Proof(False, f"{was(few([pod.name for pod in remaining]))} still there")
     for budget in dict.fromkeys(pod.budget for pod in status.pods if pod.protected):
         spared = [pod for pod in status.pods if pod.protected and pod.budget == budget]
-        said.append(f"PodDisruptionBudget {budget} refused the eviction of {_named(spared)}")
-    return Proof(True, "; ".join(said))
+        clauses.append(f"PodDisruptionBudget {budget} refused the eviction of {_named(spared)}")
+    return Proof(True, "; ".join(clauses))
 
 
 def _describe_gone(status: PodFaultStatus) -> list[str]:
@@ -132,20 +135,19 @@ def _describe_gone(status: PodFaultStatus) -> list[str]:
 
 
 def unready(status: PodFaultStatus, workload: Workload) -> list[Unready]:
-    """The workload's successors that are not Ready, or else one entry if some are missing."""
+    """Returns the workload's successors that are not Ready, or else one entry if successors are missing."""
     old = [pod for pod in status.pods if pod.workload_uid == workload.uid]
     successors = _successors_of(status, workload)
     if waiting := [pod for pod in successors if not pod.ready_at]:
         return [Unready(workload=workload.name, pod=pod.name, reason=pod.reason) for pod in waiting]
-    return (
-        [Unready(workload=workload.name)] if len(successors) < sum(bool(pod.gone_at) for pod in old) else []
-    )
+    gone_count = sum(bool(pod.gone_at) for pod in old)
+    return [Unready(workload=workload.name)] if len(successors) < gone_count else []
 
 
 def is_replaced(status: PodFaultStatus, now: datetime) -> bool:
-    """Whether all old pods are gone and their successors Ready, and have been for a while."""
-    moments = [*(pod.gone_at for pod in status.pods), *(pod.ready_at for pod in status.successors)]
-    stable = all(moment is not None and now - parse_rfc3339(moment) >= STABLE_FOR for moment in moments)
+    """Returns whether all old pods have been gone, and their successors Ready, for at least `STABLE_FOR`."""
+    times = [*(pod.gone_at for pod in status.pods), *(pod.ready_at for pod in status.successors)]
+    stable = all(time is not None and now - parse_rfc3339(time) >= STABLE_FOR for time in times)
     return stable and not any(unready(status, workload) for workload in status.workloads)
 
 

@@ -1,7 +1,7 @@
 """Carries a PodFault from its choice to its heal, one pass at a time.
 
-Invariant: no pod is removed but those whose uids were stored before the first request. Every request names
-the uid, so an operator that repeats one after a restart cannot hit a successor.
+Invariant: only pods whose uids were stored before the first request are removed. Every request names the uid,
+so an operator that repeats a request after a restart cannot hit a successor.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from faultlab_operator.kube.client import KubeClient
 
 REQUEST_WINDOW: Final = timedelta(seconds=10)
-"""How long requests are repeated that the API server could not answer."""
+"""How long to retry requests that the API server could not answer."""
 LAST_WAIT: Final = timedelta(seconds=10)
 """How long a fault that is ended early still waits for successors."""
 POLL_S: Final = 0.25
@@ -33,34 +33,36 @@ LISTED_PER_S: Final = 200
 
 
 async def step(fault: PodFault, this: ApiPass) -> float | None:
-    """One pass; returns the seconds until the next, or None after the last."""
+    """Runs one pass of the fault. Returns the seconds until the next pass, or None after the last."""
     status, kube, write = fault.status, this.kube, this.write
     pods = await kube.list("Pod", fault.target_namespace, common_labels(status.workloads))
     now = this.clock.now()
     if not status.injected_at:
-        # Whatever is gone already, an operator removed that stopped before it could record it.
+        # Any pod that is already gone was removed by an operator that stopped before it could record that.
         progress.observe(status, pods, now, earliest=_selected_at(write))
         return await _inject(fault, this)
     progress.observe(status, pods, now, earliest=now)
-    ends = progress.deadline(fault)
+    end_time = progress.deadline(fault)
     if this.ending:
-        ends = min(ends, now + LAST_WAIT, parse_rfc3339(status.heals_at) if status.heals_at else ends)
+        end_time = min(
+            end_time, now + LAST_WAIT, parse_rfc3339(status.heals_at) if status.heals_at else end_time
+        )
     if fault.spec.paused and fault.scenario:
         write.condition("Interrupted", True, "Paused", "somebody paused it during the run")
     protected = [pod for pod in status.pods if pod.protected]
-    if protected and now < ends and not this.ending and not fault.spec.paused:
+    if protected and now < end_time and not this.ending and not fault.spec.paused:
         await _evict_again(fault, this)
-        ends = progress.deadline(fault)
-    status.heals_at = rfc3339(ends)
+        end_time = progress.deadline(fault)
+    status.heals_at = rfc3339(end_time)
     _record_onsets(fault)
-    await _prove(fault, write, now, final=now >= ends and not this.ending)
+    await _prove(fault, write, now, final=now >= end_time and not this.ending)
     nothing_removed = this.ending and len(protected) == len(status.pods)
-    if now >= ends or nothing_removed or progress.is_replaced(status, now):
+    if now >= end_time or nothing_removed or progress.is_replaced(status, now):
         await _finish(fault, this, now)
         return 0.0
     await write.save()
     wait_s = max(EVICT_AGAIN_S if protected else POLL_S, len(pods) / LISTED_PER_S)
-    return min(wait_s, (ends - now).total_seconds())
+    return min(wait_s, (end_time - now).total_seconds())
 
 
 def _selected_at(write: StatusWriter) -> datetime:
@@ -97,7 +99,7 @@ async def _inject(fault: PodFault, this: ApiPass) -> float | None:
 
 
 async def _send_requests(fault: PodFault, this: ApiPass) -> None:
-    """Raises KubeError."""
+    """Asks the API server to delete, evict or restart. Raises KubeError."""
     status = fault.status
     status.began_at = status.began_at or rfc3339(this.clock.now())
     waiting = [pod for pod in status.pods if not pod.removed_at]
@@ -105,7 +107,8 @@ async def _send_requests(fault: PodFault, this: ApiPass) -> None:
         for workload in status.workloads:
             await _restart(this.kube, fault.target_namespace, workload, _selected_at(this.write))
     elif fault.spec.action == "evict":
-        for pod in waiting:  # In turn, so that it is not chance that decides whom a budget protects.
+        # Evict one at a time, so that chance does not decide which pod a budget protects.
+        for pod in waiting:
             await _evict(this.kube, this.clock, fault, pod)
     else:
         deletions = (_delete(this.kube, this.clock, fault, pod) for pod in waiting)
@@ -115,33 +118,33 @@ async def _send_requests(fault: PodFault, this: ApiPass) -> None:
 
 
 async def _delete(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod) -> None:
-    asked_at = rfc3339(clock.now())
+    requested_at = rfc3339(clock.now())
     grace = fault.spec.grace_seconds
     await kube.delete("Pod", fault.target_namespace, pod.name, uid=pod.uid, grace_seconds=grace)
-    pod.removed_at = asked_at
+    pod.removed_at = requested_at
 
 
 async def _evict(kube: "KubeClient", clock: Clock, fault: PodFault, pod: OldPod) -> None:
-    asked_at = rfc3339(clock.now())
+    requested_at = rfc3339(clock.now())
     grace = fault.spec.grace_seconds
     budget = await kube.evict(fault.target_namespace, pod.name, uid=pod.uid, grace_seconds=grace)
     if budget is None:
-        pod.removed_at = asked_at
+        pod.removed_at = requested_at
     elif pod.refused_at is None:
-        pod.refused_at, pod.budget = asked_at, budget
+        pod.refused_at, pod.budget = requested_at, budget
 
 
 async def _evict_again(fault: PodFault, this: ApiPass) -> None:
-    """As a drain does: a budget lets the next pod go once a successor is Ready."""
-    refusing = set()
+    """Retries refused evictions as a drain does: a budget allows the next one once a successor is Ready."""
+    refusing_budgets: set[str | None] = set()
     for pod in fault.status.pods:
-        if pod.protected and pod.budget not in refusing:
+        if pod.protected and pod.budget not in refusing_budgets:
             try:
                 await _evict(this.kube, this.clock, fault, pod)
             except KubeError as error:
                 fault.status.message = f"evicting {pod.name} again failed: {error.server_message}"[:1024]
             if pod.protected:
-                refusing.add(pod.budget)
+                refusing_budgets.add(pod.budget)
 
 
 async def _restart(kube: "KubeClient", namespace: str, workload: Workload, at: datetime) -> None:
@@ -157,8 +160,8 @@ def _record_onsets(fault: PodFault) -> None:
     status = fault.status
     onsets = [Onset(name=pod.name[:63], began_at=pod.removed_at) for pod in status.pods if pod.removed_at]
     status.onsets = onsets[:MAX_TRACKED]
-    moments = filter(None, (status.began_at, *(onset.began_at for onset in onsets)))
-    status.began_at = min(moments, key=parse_rfc3339, default=None)
+    times = filter(None, (status.began_at, *(onset.began_at for onset in onsets)))
+    status.began_at = min(times, key=parse_rfc3339, default=None)
 
 
 async def _prove(fault: PodFault, write: StatusWriter, now: datetime, *, final: bool) -> None:
@@ -174,38 +177,42 @@ async def _prove(fault: PodFault, write: StatusWriter, now: datetime, *, final: 
 
 
 async def _finish(fault: PodFault, this: ApiPass, now: datetime) -> None:
+    """Ends the fault, and records whether all its pods were replaced by Ready successors."""
     status, write = fault.status, this.write
     lacking: list[Unready] = []
     for workload in status.workloads:
         found = progress.unready(status, workload)
         if found and (found[0].pod or await _wants_more_pods(this.kube, fault, workload)):
             lacking += found
-    left = [pod.name for pod in status.pods if not pod.gone_at and not pod.protected]
+    remaining = [pod.name for pod in status.pods if not pod.gone_at and not pod.protected]
     status.healed_at = rfc3339(now)
-    if not lacking and not left:
+    if not lacking and not remaining:
         status.heal_verified_at = status.healed_at
         ready = few([pod.name for pod in status.successors])
-        said = f"{was(ready)} Ready in place of the old pods" if ready else "no pod had to be replaced"
-        write.condition("Healed", True, "Replaced" if ready else "NothingToReplace", said)
-        write.condition("HealVerified", True, "ApiAgrees", said)
-        await write.save("HealVerified", said)
+        message = f"{was(ready)} Ready in place of the old pods" if ready else "no pod had to be replaced"
+        write.condition("Healed", True, "Replaced" if ready else "NothingToReplace", message)
+        write.condition("HealVerified", True, "ApiAgrees", message)
+        await write.save("HealVerified", message)
         return
     if this.ending:
-        reason, said = "Cancelled", "it was ended before the pods had been replaced"
+        reason, message = "Cancelled", "it was ended before the pods had been replaced"
     elif lacking:
         status.unready = lacking
         reason = "SuccessorNotReady"
-        said = f"after {fault.spec.duration}, {names(few([_in_words(each) for each in lacking]))}"
+        message = f"after {fault.spec.duration}, {names(few([_in_words(unready) for unready in lacking]))}"
     else:
-        reason, said = "PodNotGone", f"after {fault.spec.duration}, {was(few(left))} still there"
-    status.message = said[:1024]
-    write.condition("Healed", False, reason, said)
-    write.condition("HealVerified", False, reason, said)
-    await write.save("HealNotVerified", said, warning=True)
+        reason, message = "PodNotGone", f"after {fault.spec.duration}, {was(few(remaining))} still there"
+    status.message = message[:1024]
+    write.condition("Healed", False, reason, message)
+    write.condition("HealVerified", False, reason, message)
+    await write.save("HealNotVerified", message, warning=True)
 
 
 async def _wants_more_pods(kube: "KubeClient", fault: PodFault, workload: Workload) -> bool:
-    """Whether successors are missing by the workload's own count: it may have been scaled down meanwhile."""
+    """Returns whether the workload still wants more pods than it has.
+
+    It may have been scaled down meanwhile.
+    """
     if workload.kind not in ("Deployment", "StatefulSet", "ReplicaSet"):
         return True
     try:

@@ -14,9 +14,9 @@ from faultlab_operator.resources.base import Column, Model, Rule, Text, Time
 from faultlab_operator.resources.duration import Duration, cel_pattern
 
 MAX_PODS: Final = 256
-"""The most pods that one fault replaces."""
+"""The maximum number of pods that one fault replaces."""
 MAX_SIBLINGS: Final = 1024
-"""The most pods that an affected workload may have."""
+"""The maximum number of pods that an affected workload may have."""
 MAX_LABELS: Final = 16
 
 Name = Annotated[str, Field(max_length=253)]
@@ -104,7 +104,7 @@ class OldPod(Model):
 
     @property
     def protected(self) -> bool:
-        """Whether a budget has kept it from being evicted so far."""
+        """Whether a disruption budget has prevented the pod's eviction so far."""
         return self.refused_at is not None and self.removed_at is None
 
 
@@ -154,14 +154,14 @@ class PodFaultStatus(TargetedStatus):
 
     @property
     def replacement(self) -> Replacement:
-        """The same facts as a run records them."""
+        """The removed pods and their successors, in the form that a run records."""
         replicas = {workload.uid: workload.replicas for workload in self.workloads}
         removed = [pod for pod in self.pods if pod.removed_at]
         record = {
             "removed": [{**pod.wire(), "replicas": replicas[pod.workload_uid]} for pod in removed],
             "successors": [pod.wire() for pod in self.successors],
             "refused": [pod.wire() for pod in self.pods if pod.refused_at],
-            "unready": [each.wire() for each in self.unready],
+            "unready": [workload.wire() for workload in self.unready],
         }
         return msgspec.convert(record, Replacement)
 

@@ -86,7 +86,7 @@ def _check_chosen_pods(fault: PodFault) -> None:
 
 
 class _Controllers:
-    """Reads each controller once."""
+    """Looks up the controllers of pods, and reads each from the API server only once."""
 
     def __init__(self, kube: "KubeClient", namespace: str) -> None:
         self._kube = kube
@@ -94,23 +94,28 @@ class _Controllers:
         self._read: dict[str, Object] = {}
 
     async def of(self, pod: Object) -> tuple[Workload, Object]:
-        """The pod's workload and its manifest, which is empty for a kind that the operator does not know."""
+        """Returns the pod's workload and its manifest, which is empty for a kind that the operator does not
+        know.
+
+        Raises Refusal if nothing would replace the pod.
+        """
         name, owner = pod["metadata"]["name"], controller_of(pod)
         if owner is None or owner["kind"] == "Node":
-            what = "has no controller" if owner is None else "is a static pod"
+            problem = "has no controller" if owner is None else "is a static pod"
             raise Refusal(
                 "NoController",
-                f"pod {name} {what}, so nothing would replace it: run it from a Deployment, or {_USE_A_KILL}",
+                f"pod {name} {problem}, so nothing would replace it: run it from a Deployment, or "
+                f"{_USE_A_KILL}",
             )
         if not is_alive(pod):
             raise Refusal("NotReplaced", f"pod {name} has finished, so nothing would replace it")
         manifest = await self._manifest(name, owner)
         selector = ((manifest.get("spec") or {}).get("selector") or {}).get("matchLabels") or {}
         # The pods of the next revision have another hash.
-        lasting = [pair for pair in selector.items() if not pair[0].endswith("pod-template-hash")]
-        labels = dict(lasting[:MAX_LABELS])
-        if owner["kind"] == "ReplicaSet" and manifest and (above := controller_of(manifest)):
-            owner, manifest = above, await self._manifest(name, above)
+        stable_labels = [pair for pair in selector.items() if not pair[0].endswith("pod-template-hash")]
+        labels = dict(stable_labels[:MAX_LABELS])
+        if owner["kind"] == "ReplicaSet" and manifest and (parent := controller_of(manifest)):
+            owner, manifest = parent, await self._manifest(name, parent)
         return Workload(kind=owner["kind"], name=owner["name"], uid=owner["uid"], labels=labels), manifest
 
     async def _manifest(self, pod: str, owner: Mapping[str, Any]) -> Object:
@@ -151,11 +156,15 @@ def _check_restartable(pod: str, workload: Workload, manifest: Object) -> None:
 
 
 def _check_retries(workload: Workload, manifest: Object, removed: int) -> None:
-    """A Job counts a removed pod as a failure."""
+    """Raises Refusal if the workload is a Job that would not replace `removed` pods, which it counts as
+    failures.
+    """
     if workload.kind != "Job" or not manifest:
         return
     spec, status = manifest["spec"], manifest.get("status") or {}
-    ended = {each["type"] for each in status.get("conditions") or () if each["status"] == "True"}
+    ended = {
+        condition["type"] for condition in status.get("conditions") or () if condition["status"] == "True"
+    }
     if ended & {"Complete", "Failed", "Suspended", "FailureTarget", "SuccessCriteriaMet"}:
         raise Refusal("NotReplaced", f"{workload.shown} has stopped, so nothing would replace its pods")
     if status.get("failed", 0) + removed > spec.get("backoffLimit", 6):
@@ -174,12 +183,12 @@ def _old_pod(pod: Object, workload: Workload) -> OldPod:
 
 def controller_of(obj: Object) -> Mapping[str, Any] | None:
     return next(
-        (each for each in obj["metadata"].get("ownerReferences") or () if each.get("controller")), None
+        (owner for owner in obj["metadata"].get("ownerReferences") or () if owner.get("controller")), None
     )
 
 
 def belongs_to(pod: Object, workload: Workload) -> bool:
-    """Whether the workload made the pod, itself or through a ReplicaSet, which it names NAME-HASH."""
+    """Returns whether the workload made the pod, directly or through a ReplicaSet that it named NAME-HASH."""
     owner = controller_of(pod)
     if owner is None or not workload.labels.items() <= (pod["metadata"].get("labels") or {}).items():
         return False
@@ -198,12 +207,14 @@ def is_alive(pod: Object) -> bool:
 
 
 def last_restart(manifest: Object) -> str | None:
-    """The annotation by which `kubectl rollout restart` changes a workload's template."""
+    """Returns the annotation by which `kubectl rollout restart` changes a workload's template, or None."""
     annotations = (manifest["spec"]["template"].get("metadata") or {}).get("annotations") or {}
     return str(annotations[RESTARTED_AT])[:253] if RESTARTED_AT in annotations else None
 
 
 def common_labels(workloads: Iterable[Workload]) -> dict[str, str]:
-    """A selector that matches the pods of all these workloads."""
-    first, *others = (workload.labels for workload in workloads)
-    return {key: value for key, value in first.items() if all(each.get(key) == value for each in others)}
+    """Returns a selector that matches the pods of all these workloads."""
+    common, *others = (workload.labels for workload in workloads)
+    for labels in others:
+        common = {key: value for key, value in common.items() if labels.get(key) == value}
+    return dict(common)

@@ -29,23 +29,23 @@ def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) 
     status, spec = fault.status, fault.spec
     choose_containers(spec, status, scope)
     for other in others:
-        both = status.shared_with(other.status)
-        if both and "kill" in (spec.action, other.spec.action):
+        shared = status.shared_with(other.status)
+        if shared and "kill" in (spec.action, other.spec.action):
             raise Refusal(
                 "AlreadyHit",
-                f"{other.metadata.name} already affects {', '.join(both)} until "
+                f"{other.metadata.name} already affects {', '.join(shared)} until "
                 f"{other.status.heals_at or 'it ends'}, and a kill cannot overlap with a pause or a kill",
             )
     now = datetime.now(UTC)
     if spec.action == "kill" and _is_time(fault, now):
         found = [(name, scope.pods[name]) for name in status.targets if name in scope.pods]
-        chosen = [Victim(name=name, container=at.ref.container_id, node=at.node) for name, at in found]
+        chosen = [Victim(name=name, container=pod.ref.container_id, node=pod.node) for name, pod in found]
         if chosen and chosen != status.killed:
             status.killed, status.killed_at = chosen, rfc3339(now)
 
 
 def _is_time(fault: ProcessFault, now: datetime) -> bool:
-    """Whether a kill is due: there has been none yet, or `every` has passed since the last."""
+    """Returns whether a kill is due: there has been none yet, or `every` has passed since the last."""
     last, every = fault.status.killed_at, fault.spec.every
     if last is None:
         return True
@@ -64,14 +64,14 @@ def targets_of(fault: ProcessFault) -> frozenset[str]:
 
 def injections(fault: ProcessFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
     build = _kill if fault.spec.action == "kill" else _pause
-    placed = by_node(fault.status, {**_last_places(fault), **pods})
-    return {node: build(fault, refs) for node, refs in placed.items()}
+    refs_by_node = by_node(fault.status, {**_last_places(fault), **pods})
+    return {node: build(fault, refs) for node, refs in refs_by_node.items()}
 
 
 def _last_places(fault: ProcessFault) -> dict[str, PodAt]:
     """Returns the last locations of the members that are kept down.
 
-    A pod that is being created again has no location, but its agent must go on watching for it.
+    A pod that is being created again has no location, but its agent must keep watching for it.
     """
     status, namespace = fault.status, fault.metadata.namespace
     began = {onset.name for onset in status.onsets}
@@ -88,9 +88,11 @@ def _pause(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
 
 
 def _kill(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
-    """The successor of a killed container has another id. It is paused, unless the spec lets it run.
+    """Builds the injection that kills the victims, and pauses their successors unless the spec lets them run.
 
-    Until a moment has come, the victim is whichever container the pod has."""
+    A successor is recognized by its different container id. Until a pod has reached its failpoint, the victim
+    is whichever container the pod has.
+    """
     spec = fault.spec
     victims = {victim.name: victim.container for victim in fault.status.killed}
     began = {onset.name for onset in fault.status.onsets}
@@ -108,7 +110,7 @@ def _kill(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
             if ref.name in victims
         ),
         signal=getattr(signal, f"SIG{spec.signal}"),
-        # No successor may start before the operator has learned of a kill at a moment.
+        # No successor may start before the operator has learned of a kill at a failpoint.
         unseen=bool(waiting) or _delays_restart(fault, datetime.now(UTC)),
         trigger=spec.trigger(fault.status),
         keeps_down=spec.keeps_down,
@@ -116,7 +118,7 @@ def _kill(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
 
 
 def _delays_restart(fault: ProcessFault, now: datetime) -> bool:
-    """Whether it is too early for a successor of the container that was killed last."""
+    """Returns whether it is too early for a successor of the container that was killed last."""
     after, status = fault.spec.restart_after, fault.status
     if after is None or status.killed_at is None:
         return False
@@ -130,14 +132,16 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: boo
     """Verifies the fault from the process states that the kernel reports. Raises AgentError."""
     if active and fault.refutation:
         return Proof(False, fault.refutation)
-    at = {name: scope.pods[name] for name in fault.status.targets if name in scope.pods}
-    states = await agents.states(fault.id, at.values())
+    target_pods = {name: scope.pods[name] for name in fault.status.targets if name in scope.pods}
+    states = await agents.states(fault.id, target_pods.values())
     if not active:
-        left = ", ".join(sorted(states))
-        return Proof(not left, f"{left} are still held" if left else "no process is held any longer")
+        remaining = ", ".join(sorted(states))
+        return Proof(
+            not remaining, f"{remaining} are still held" if remaining else "no process is held any longer"
+        )
     onsets = _onsets(fault, states) if fault.spec.triggered else ()
-    _note_victims(fault, onsets, states, at)
-    if problem := _not_applied(fault, states, at):
+    _note_victims(fault, onsets, states, target_pods)
+    if problem := _not_applied(fault, states, target_pods):
         return Proof(False, problem, onsets)
     try:
         await ask_targets(agents, fault, scope)

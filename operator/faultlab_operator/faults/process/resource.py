@@ -13,8 +13,10 @@ SignalName = Literal["KILL", "TERM", "INT", "QUIT", "ABRT", "SEGV"]
 
 
 def _at_most(field: str, order: str) -> str:
-    """CEL: restartAfter and that field are in this order, or one of them is no duration."""
-    valid = " && ".join(f"self.{each}.matches('{cel_pattern()}')" for each in ("restartAfter", field))
+    """Returns the CEL condition `restartAfter OPERATOR field`, which also passes if either is no valid
+    duration.
+    """
+    valid = " && ".join(f"self.{name}.matches('{cel_pattern()}')" for name in ("restartAfter", field))
     return (
         f"!has(self.restartAfter) || !({valid}) || duration(self.restartAfter) {order} duration(self.{field})"
     )
@@ -68,7 +70,9 @@ class ProcessFaultSpec(MomentSpec):
 
     @property
     def follows(self) -> bool:
-        """Whether there is more to do before it is over."""
+        """Whether the targets must be chosen again during the fault: to follow a role, kill again or allow a
+        restart.
+        """
         return super().follows or self.every is not None or self.restart_after is not None
 
     @property
@@ -85,7 +89,7 @@ class ProcessFaultSpec(MomentSpec):
 
     @property
     def lasts(self) -> Duration:
-        """A pause is over when its member goes on."""
+        """The time from injection to heal. A pause ends early if `restartAfter` resumes its member."""
         return self.restart_after or self.duration if self.action == "pause" else self.duration
 
 

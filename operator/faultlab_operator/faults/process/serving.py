@@ -1,4 +1,4 @@
-"""Finds out that the lab paused or killed the wrong container: another one goes on answering the clients."""
+"""Detects that the lab paused or killed the wrong container, because another keeps answering the clients."""
 
 from typing import TYPE_CHECKING
 
@@ -12,7 +12,10 @@ if TYPE_CHECKING:
 
 
 async def ask_targets(agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
-    """Sets `status.still_serving` if a target answers whose container the lab chose. Raises AgentError."""
+    """Sets `status.still_serving` if a target responds without the container that the lab chose.
+
+    Raises AgentError.
+    """
     status, pods = fault.status, scope.pods
     if status.still_serving is not None:
         return
@@ -22,7 +25,7 @@ async def ask_targets(agents: "Agents", fault: ProcessFault, scope: Scope) -> No
         return
     state = (await agents.states(fault.id, [pods[serving.pod]])).get(serving.pod)
     if state is None or not state.applied:
-        # A proxy may have held the request until then, so the answer shows neither one thing nor the other.
+        # A proxy may have held the request until the fault ended, so the response proves nothing either way.
         raise AgentError(
             f"container {serving.container} of {serving.pod} answered as the fault ended: write a longer "
             f"duration, or `container: {serving.hit}` if that one was meant"
@@ -31,6 +34,6 @@ async def ask_targets(agents: "Agents", fault: ProcessFault, scope: Scope) -> No
 
 
 async def ask_again(agents: "Agents", fault: ProcessFault, scope: Scope) -> None:
-    """Raises AgentError."""
+    """Repeats `check_still_serving` while the fault has enough time left. Raises AgentError."""
     if may_ask_again(fault):
         await ask_targets(agents, fault, scope)

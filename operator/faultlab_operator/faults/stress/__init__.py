@@ -31,5 +31,5 @@ FAULT: Final = FaultKind(
     makes=lambda fault: f"short of {fault.spec.scarce}",
     verb_for=verb_for,
     gestures=(UiAction("starveCpu", "Starve of CPU", "member", lambda member: _starve([member], 80)),),
-    nemesis=(NemesisFault("cpu", lambda members, draw: _starve(members, draw.randint(30, 80))),),
+    nemesis=(NemesisFault("cpu", lambda members, rng: _starve(members, rng.randint(30, 80))),),
 )

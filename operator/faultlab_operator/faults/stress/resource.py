@@ -43,8 +43,8 @@ class CpuStress(Model):
             taken = totals["hogSeconds"] / seconds
             effect = f"competing processes used {taken:.2f} cores{_instead(taken, cores, f'{cores:g}')}"
         else:
-            held, asked = 100 * totals["heldSeconds"] / seconds, self.percent or 100 * cores / (cores + 1)
-            effect = f"held for {held:.0f} % of the time{_instead(held, asked, f'{asked:.0f} %')}"
+            held, requested = 100 * totals["heldSeconds"] / seconds, self.percent or 100 * cores / (cores + 1)
+            effect = f"held for {held:.0f} % of the time{_instead(held, requested, f'{requested:.0f} %')}"
         return f"{effect}, and it got {totals['cpuSeconds'] / seconds:.2f} cores"
 
 
@@ -71,6 +71,7 @@ class MemoryStress(Model):
 
 
 def _instead(measured: float, requested: float, text: str) -> str:
+    """Returns " instead of TEXT" if the measured value is outside the tolerance, and otherwise nothing."""
     return f" instead of {text}" if abs(measured - requested) > TOLERANCE * requested else ""
 
 
@@ -93,7 +94,9 @@ class StressFaultSpec(MomentSpec):
 
     @property
     def scarce(self) -> str:
-        return "CPU" if self.cpu else "memory" if self.memory else "descriptors"
+        if self.cpu:
+            return "CPU"
+        return "memory" if self.memory else "descriptors"
 
     @property
     def restart_cause(self) -> str:

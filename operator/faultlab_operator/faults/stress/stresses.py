@@ -14,14 +14,17 @@ from faultlab_operator.resources.quantity import quantity
 
 
 def choose(fault: StressFault, scope: Scope, _others: tuple[StressFault, ...]) -> None:
-    """The agent checks in addition that a memory limit is enforced."""
+    """Writes the targets into the status. Raises Refusal for memory stress on a container without a limit.
+
+    The agent checks in addition that the limit is enforced.
+    """
     choose_containers(fault.spec, fault.status, scope)
     for name in fault.status.targets if fault.spec.memory else ():
         if name in scope.pods and not scope.pods[name].has_memory_limit:
-            (shown,) = with_containers([name], fault.status.container_names)
+            (target,) = with_containers([name], fault.status.container_names)
             raise Refusal(
                 "NoMemoryLimit",
-                f"{shown} has no memory limit to protect its node: set resources.limits.memory",
+                f"{target} has no memory limit to protect its node: set resources.limits.memory",
             )
 
 
@@ -47,13 +50,13 @@ def injections(fault: StressFault, pods: Mapping[str, PodAt]) -> dict[str, AnyIn
 def verb_for(fault: StressFault) -> Verb:
     cpu, memory = fault.spec.cpu, fault.spec.memory
     if cpu is not None:
-        what = (
+        amount = (
             f"{cpu.percent} % of the CPU time"
             if cpu.percent
             else f"{cpu.cores} core{'s' * (cpu.cores != '1')}"
         )
     elif memory is not None:
-        what = f"{memory.size or f'{memory.percent} %'} of the memory"
+        amount = f"{memory.size or f'{memory.percent} %'} of the memory"
     else:
-        what = "all free file descriptors"
-    return Verb(f"take {what} from", f"takes {what} from", f"took {what} from", fault.spec.timing)
+        amount = "all free file descriptors"
+    return Verb(f"take {amount} from", f"takes {amount} from", f"took {amount} from", fault.spec.timing)

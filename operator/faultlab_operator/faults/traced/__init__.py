@@ -1,1 +1,1 @@
-"""Shared by the kinds that act on processes through their tracer: moments, counters and their proof."""
+"""Code shared by the kinds that act on processes through a tracer: failpoints, counters and their proof."""

@@ -41,17 +41,22 @@ class CountedStatus(ContainerStatus):
     )
 
     def record(self, state: InjectionState) -> None:
+        """Stores an injection's counters, replacing the earlier measurement of the same member and series."""
         counters = {name: round(value, 4) for name, value in state.counters.items()}
         latest = Measurement(member=state.pod.name, series=state.series, counters=counters)
-        by_series = {(each.member, each.series): each for each in (*self.measurements, latest)}
+        by_series = {
+            (measurement.member, measurement.series): measurement
+            for measurement in (*self.measurements, latest)
+        }
         self.measurements = list(by_series.values())[-MAX_MEASUREMENTS:]
 
     def totals(self, member: str) -> Mapping[str, float]:
-        """The member's counters over the fault's whole time; 0 for any that is missing."""
+        """Returns the member's counters, summed over the fault's whole time. A missing counter reads as 0."""
         totals: defaultdict[str, float] = defaultdict(float)
-        for each in self.measurements:
-            for name, value in each.counters.items() if each.member == member else ():
-                totals[name] += value
+        for measurement in self.measurements:
+            if measurement.member == member:
+                for name, value in measurement.counters.items():
+                    totals[name] += value
         return totals
 
 
@@ -65,7 +70,7 @@ class CountedFault(FaultResource):
         return self.status.still_serving.in_words() if self.status.still_serving else ""
 
     def describe(self, member: str) -> str:
-        """What was measured on one member, for `status.measured`."""
+        """Describes what was measured on one member, for `status.measured`."""
         return self.summarize(self.status.totals(member))
 
     def summarize(self, totals: Mapping[str, float]) -> str:
@@ -78,9 +83,13 @@ def targets_of(fault: CountedFault) -> frozenset[str]:
 
 
 def by_node(status: TargetedStatus, pods: Mapping[str, PodAt]) -> dict[str, tuple[PodRef, ...]]:
-    """Groups the targets that have a container."""
-    placed = [pods[name] for name in status.targets if name in pods]
-    return {at.node: tuple(each.ref for each in placed if each.node == at.node) for at in placed}
+    """Returns the references of the targets that have a container, by node."""
+    refs_by_node: dict[str, tuple[PodRef, ...]] = {}
+    for name in status.targets:
+        if name in pods:
+            pod = pods[name]
+            refs_by_node[pod.node] = (*refs_by_node.get(pod.node, ()), pod.ref)
+    return refs_by_node
 
 
 async def measure(agents: "Agents", fault: CountedFault, scope: Scope) -> None:
@@ -89,12 +98,14 @@ async def measure(agents: "Agents", fault: CountedFault, scope: Scope) -> None:
 
 
 async def prove(agents: "Agents", fault: CountedFault, scope: Scope, active: bool) -> Proof:
-    """The effect is proven by what happened to the members themselves, the heal by their tracers' end."""
+    """Proves the effect by what happened to the members, or the heal by the end of their tracers."""
     states, ended = await _collect(agents, fault, scope)
     if not active:
-        left = [f"{state.pod.name} is still affected" for state in states]
-        left += [f"{state.pod.name}: {state.message}" for state in ended if state.message]
-        return Proof(not left, "; ".join(left) or f"no tracer acts on {fault.status.shown} for it any more")
+        remaining = [f"{state.pod.name} is still affected" for state in states]
+        remaining += [f"{state.pod.name}: {state.message}" for state in ended if state.message]
+        return Proof(
+            not remaining, "; ".join(remaining) or f"no tracer acts on {fault.status.shown} for it any more"
+        )
     unreported = targets_of(fault) - {state.pod.name for state in states}
     problems = [f"{state.pod.name}: {state.message}" for state in states if not state.applied]
     problems += [f"no agent reported on {name}" for name in sorted(unreported)]
@@ -107,19 +118,16 @@ async def _collect(
 ) -> tuple[list[InjectionState], list[InjectionState]]:
     """Updates the status; returns the fault's active and ended injections. Raises AgentError."""
     status = fault.status
-    members = targets_of(fault) | {each.member for each in status.measurements}
-    nodes = sorted({at.node for name, at in scope.pods.items() if name in members})
-    answers = await asyncio.gather(*map(agents.active, nodes))
-    states = [state for answer in answers for state in answer.injections if state.id == fault.id]
-    # Those of other members belong to an earlier round.
-    ended = [
-        each
-        for answer in answers
-        for each in answer.ended
-        if each.id == fault.id and each.pod.name in members
-    ]
+    members = targets_of(fault) | {measurement.member for measurement in status.measurements}
+    nodes = sorted({pod.node for name, pod in scope.pods.items() if name in members})
+    states: list[InjectionState] = []
+    ended: list[InjectionState] = []
+    for response in await asyncio.gather(*map(agents.active, nodes)):
+        states += [state for state in response.injections if state.id == fault.id]
+        # The ended injections of other members belong to an earlier round.
+        ended += [state for state in response.ended if state.id == fault.id and state.pod.name in members]
     for state in (*ended, *states):
         status.record(state)
-    measured = sorted({each.member for each in status.measurements})
+    measured = sorted({measurement.member for measurement in status.measurements})
     status.measured = "; ".join(f"{name}: {fault.describe(name)}" for name in measured)[:1024] or None
     return states, ended

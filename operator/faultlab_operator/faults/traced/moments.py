@@ -1,4 +1,4 @@
-"""Faults that begin at a moment that the target's program names: `when: prepared, nth: 20`."""
+"""Faults that begin at a failpoint that the target's program names: `when: prepared, nth: 20`."""
 
 from collections.abc import Iterable
 from datetime import UTC, datetime
@@ -16,7 +16,7 @@ Moment = Annotated[str, worded("^[A-Za-z][-A-Za-z0-9]*$", "write the name of a m
 
 
 class MomentSpec(ContainerSpec):
-    """A fault on processes."""
+    """A fault on processes, which may begin at a failpoint."""
 
     when: Moment | None = Field(
         default=None,
@@ -41,7 +41,7 @@ class MomentSpec(ContainerSpec):
 
     @property
     def timing(self) -> str:
-        """The moment in words; empty without one."""
+        """The failpoint as a phrase for messages. Empty without one."""
         return at_moment(self.when, self.nth or 1) if self.when else ""
 
     def trigger(self, status: FaultStatus) -> Trigger | None:
@@ -51,7 +51,10 @@ class MomentSpec(ContainerSpec):
 
 
 def onsets(states: Iterable[InjectionState]) -> tuple[tuple[str, str], ...]:
-    """When each pod reached the moment, by the clock of its node, which also dates its operations."""
+    """Returns (pod name, time) for each pod that reached its failpoint.
+
+    The time is from the clock of the pod's node, which also dates the pod's operations.
+    """
     return tuple(
         (state.pod.name, rfc3339(datetime.fromtimestamp(state.marked_unix_ns / 1e9, UTC)))
         for state in states

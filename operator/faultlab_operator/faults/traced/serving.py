@@ -1,7 +1,8 @@
-"""Finds out that the lab chose the wrong container: others listen on the pod's ports, and answer there.
+"""Detects that the lab chose the wrong container, because others listen and respond on the pod's ports.
 
-The pod's own ports are asked, so neither other replicas nor requests in flight can be taken for it. An answer
-counts only from a port on which another container listens, so neither can a successor of a killed one.
+The pod's own ports are tried, so neither other replicas nor requests in flight can be mistaken for it. A
+response counts only from a port on which another container listens, so the successor of a killed container
+cannot be mistaken for it either.
 """
 
 import asyncio
@@ -26,17 +27,22 @@ _LONGEST_WAIT_MS: Final = 1200
 async def find_serving(
     agents: "Agents", fault: FaultResource, scope: Scope, *, successor_may_run: bool = False
 ) -> StillServing | None:
-    """The first target that answers without the container that the lab chose. Raises AgentError."""
+    """Returns the first target that responds without the container that the lab chose. Raises AgentError."""
     assert isinstance(fault.status, ContainerStatus)
     wait_ms = round(min(max(fault.spec.lasts.ms / 2, _SHORTEST_WAIT_MS), _LONGEST_WAIT_MS))
-    targets = [each for each in fault.status.target_containers if each.ports and each.pod in scope.pods]
-    asking = (_ask(agents, each, scope.pods[each.pod], wait_ms, successor_may_run) for each in targets)
-    return next(filter(None, await asyncio.gather(*asking)), None)
+    targets = [
+        target for target in fault.status.target_containers if target.ports and target.pod in scope.pods
+    ]
+    checks = (_ask(agents, target, scope.pods[target.pod], wait_ms, successor_may_run) for target in targets)
+    return next(filter(None, await asyncio.gather(*checks)), None)
 
 
 def may_ask_again(fault: FaultResource) -> bool:
-    """A server on a busy machine may have been too slow the first time. Near the end of the fault, waiting
-    for it could delay the heal's proof."""
+    """Returns whether the fault is proven and has enough time left to check again for a serving container.
+
+    A server on a busy machine may have been too slow the first time. Near the end of the fault, waiting for
+    it could delay the heal's proof.
+    """
     status = fault.status
     if not (status.is_true("EffectObserved") and status.heals_at):
         return False
@@ -44,7 +50,10 @@ def may_ask_again(fault: FaultResource) -> bool:
 
 
 async def unless_missed(agents: "Agents", fault: FaultResource, scope: Scope, proof: Proof) -> Proof:
-    """Withdraws the proof of an active fault that leaves its container running, if another one serves."""
+    """Returns `proof`, or a failed proof if another container still serves.
+
+    It is for active faults that leave their container running.
+    """
     try:
         if proof.holds:
             await _note_serving(agents, fault, scope)
@@ -54,7 +63,10 @@ async def unless_missed(agents: "Agents", fault: FaultResource, scope: Scope, pr
 
 
 async def check_again(agents: "Agents", fault: FaultResource, scope: Scope) -> None:
-    """For the same faults, while they are active. Raises AgentError."""
+    """Checks again whether another container serves, for faults that leave theirs running.
+
+    Raises AgentError.
+    """
     if may_ask_again(fault):
         await _note_serving(agents, fault, scope)
 
