@@ -37,7 +37,10 @@ _YOUNG_OBJECTS = 200_000
 
 @contextmanager
 def _collecting_rarely() -> Iterator[None]:
-    """Operations form no cycles, but each batch of them would set off dozens of garbage collections."""
+    """Makes garbage collections rare.
+
+    Operations form no cycles, but each batch would trigger dozens of them.
+    """
     thresholds = gc.get_threshold()
     gc.set_threshold(_YOUNG_OBJECTS)
     try:
@@ -48,9 +51,10 @@ def _collecting_rarely() -> Iterator[None]:
 
 @_collecting_rarely()
 def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictDocument:
-    """Judges the run and writes both files. Raises ScenarioError where the directory does not allow it.
+    """Judges the run and writes its verdict and report. Raises ScenarioError if the directory cannot be
+    judged.
 
-    `timeout_s` replaces the run's own time for judging.
+    `timeout_s` overrides the run's own time limit for judging.
     """
     started = time.monotonic()
     run = load_run(directory, history_for_replay(directory) if is_long(directory / HISTORY_FILE) else None)

@@ -1,4 +1,7 @@
-"""Counts a run's operations by time and by latency, for all who would otherwise read the whole run. Pure."""
+"""Counts a run's operations by time and by latency, so that other modules need not read the whole run.
+
+Pure.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
@@ -13,19 +16,26 @@ LATENCY_STEP_NS: Final = 10_000
 
 
 def is_unequal_cas(operation: Operation) -> bool:
-    """A cas that found another value. A refusal may carry a term too, so the error decides."""
-    decided = operation.error == UNEQUAL if operation.error else operation.term is not None
-    return operation.f == "cas" and operation.outcome == "fail" and decided
+    """Returns whether a compare-and-set failed because it found another value.
+
+    A refusal may carry a term too, so the error decides if there is one.
+    """
+    was_compared = operation.error == UNEQUAL if operation.error else operation.term is not None
+    return operation.f == "cas" and operation.outcome == "fail" and was_compared
 
 
 class Activity:
-    """Counts of some operations. A tick is a time divided by TICK_NS."""
+    """Counts operations by tick and outcome, and by latency. A tick is a time divided by TICK_NS."""
 
     def __init__(self, operations: Iterable[Operation] = ()) -> None:
         self.invoked: defaultdict[str | None, set[int]] = defaultdict(set)
-        """By member: the ticks in which its clients began something."""
+        """The ticks in which each member's clients invoked an operation."""
         self.reads: defaultdict[int, int] = defaultdict(int)
-        """By the tick of their completion, as are the next four. Each operation is in at most one."""
+        """The number of successful reads that completed in each tick.
+
+        `writes`, `unequal`, `refused` and `unknown` count likewise. An operation is in at most one of the
+        five.
+        """
         self.writes: defaultdict[int, int] = defaultdict(int)
         self.unequal: defaultdict[int, int] = defaultdict(int)
         self.refused: defaultdict[int, int] = defaultdict(int)
@@ -58,5 +68,5 @@ class Activity:
 
 @once_per_run
 def activity(operations: Sequence[Operation]) -> Activity:
-    """The activity of a whole run."""
+    """Counts the operations of a whole run."""
     return Activity(operations)

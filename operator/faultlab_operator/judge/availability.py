@@ -1,7 +1,7 @@
 """Measures failover, unavailability and the offered load from a history.
 
-All functions are pure. A measure that cannot be stated is None, and its reason says why: a wrong
-number would be believed.
+All functions are pure. A duration that cannot be measured is None and comes with a reason, because readers
+would believe a wrong number.
 """
 
 from bisect import bisect_left, bisect_right
@@ -28,7 +28,7 @@ MIN_BASELINE_WRITES = 20
 
 @dataclass(frozen=True)
 class Window:
-    """A stretch of the run on the history's clock, in nanoseconds; the end does not belong to it."""
+    """A half-open interval [start, end) on the history's clock, in nanoseconds."""
 
     start_ns: int
     end_ns: int
@@ -50,7 +50,7 @@ class Window:
 
 @dataclass(frozen=True)
 class Measure:
-    """A number in milliseconds, or the reason why there is none."""
+    """A duration in milliseconds, or the reason why it could not be measured."""
 
     ms: float | None
     reason: str
@@ -59,20 +59,20 @@ class Measure:
     at_most_ms: float | None = None
     """An upper bound, if writes were too sparse for a number: fewer writes only lengthen a gap."""
     fault_ns: int | None = None
-    """When the fault began of which it was measured."""
+    """The start of the fault that this duration belongs to."""
     outage: Window | None = None
     """The time that was measured, if the history shows both of its ends."""
     at_least_ms: float | None = None
-    """Beside `at_most_ms`: what is left of the gap without the part that sparse writes can account for."""
+    """A lower bound that accompanies `at_most_ms`: the gap, minus what sparse writes can explain."""
 
 
 def due_within(operations: Sequence[Operation], window: Window) -> Iterator[Operation]:
-    """The operations that were scheduled to start within the window."""
+    """Yields the operations that were scheduled to start within the window."""
     return (op for op in around(operations, window.start_ns, window.end_ns) if window.holds(op.due))
 
 
 def offered_writes_per_s(operations: Sequence[Operation], window: Window) -> float:
-    """Writes (cas among them) that were due within the window, a second."""
+    """Returns the rate of the writes, including compare-and-sets, that were due within the window."""
     if window.end_ns <= window.start_ns:
         return 0.0
     due = sum(operation.is_write for operation in due_within(operations, window))
@@ -80,9 +80,9 @@ def offered_writes_per_s(operations: Sequence[Operation], window: Window) -> flo
 
 
 def offered_enough(operations: Sequence[Operation], steady: Window) -> str | None:
-    """Why nothing can be measured in milliseconds, or None when the load was dense enough.
+    """Returns why writes were too sparse to measure durations in milliseconds, or None if they were not.
 
-    `steady` is the stretch before the first fault: during a fault clients wait, and offer less.
+    `steady` is the time before the first fault. During a fault, clients wait and so offer less load.
     """
     offered = offered_writes_per_s(operations, steady)
     if offered >= MINIMUM_WRITES_PER_S:
@@ -109,23 +109,23 @@ def resolution_ms(operations: Sequence[Operation], steady: Window) -> float | No
 
 
 def failover(operations: Sequence[Operation], injected_ns: int) -> Measure:
-    """From the completion of the old leader's last ok write to that of a later leader's first.
+    """Measures the time from the old leader's last successful write to a later leader's first.
 
-    Who proposed a write is known by its term. The old leader is the one of the highest term among the
-    writes completed ok before the fault. Where there are no terms, a leader is who answers writes.
+    A write's term identifies the leader that proposed it. The old leader has the highest term among the
+    writes that succeeded before the fault. Without terms, the leader is the member that acknowledges writes.
     """
     writes = totals(operations)
     if writes.by_member and not writes.by_term:
         return _failover_by_member(writes.by_member, injected_ns)
-    before = [term for term, times in writes.by_term.items() if times[0] < injected_ns]
-    if not before:
+    earlier_terms = [term for term, times in writes.by_term.items() if times[0] < injected_ns]
+    if not earlier_terms:
         return Measure(None, "no write with a known term succeeded before the fault")
-    old_term = max(before)
+    old_term = max(earlier_terms)
     last = writes.by_term[old_term][-1]
-    later = [times[0] for term, times in writes.by_term.items() if term > old_term]
-    if not later:
+    later_writes_ns = [times[0] for term, times in writes.by_term.items() if term > old_term]
+    if not later_writes_ns:
         return Measure(None, f"no write succeeded under a leader later than that of term {old_term}")
-    first = min(later)
+    first = min(later_writes_ns)
     if first < last:
         return Measure(
             None,
@@ -142,8 +142,12 @@ def measure_outage(outage: Window, reason: str) -> Measure:
 
 
 def _failover_by_member(writes: Mapping[str | None, Sequence[int]], injected_ns: int) -> Measure:
-    """If the old leader continues beside the new one, it counts from the last write before the fault."""
-    before, after = {}, {}
+    """Measures a failover by which member acknowledged the writes. `writes` has their times, by member.
+
+    If the old leader continues beside the new one, the failover counts from the last write before the fault.
+    """
+    before: dict[str | None, int] = {}
+    after: dict[str | None, int] = {}
     for member, times in writes.items():
         split = bisect_left(times, injected_ns)
         if split and times[split - 1] >= injected_ns - NS_PER_S:
@@ -157,7 +161,7 @@ def _failover_by_member(writes: Mapping[str | None, Sequence[int]], injected_ns:
     after.pop(old, None)
     if not after:
         return Measure(None, f"no member but {old} answered writes after the fault began")
-    new, first = min(after.items(), key=lambda item: item[1])
+    new, first = min(after.items(), key=lambda member_and_time: member_and_time[1])
     if writes[old][-1] < first:
         reason = f"from the last ok write of {old} to the first of {new}"
         return measure_outage(Window(writes[old][-1], first), reason)
@@ -166,9 +170,9 @@ def _failover_by_member(writes: Mapping[str | None, Sequence[int]], injected_ns:
 
 
 def unavailability(operations: Sequence[Operation], fault: Window) -> Measure:
-    """The longest stretch overlapping the fault in which no write succeeded.
+    """Measures the longest time without a successful write that overlaps the fault.
 
-    It counts whole, also where it began before the fault or ended after it.
+    The whole gap counts, even if it began before the fault or ended after it.
     """
     silence = longest_write_gap(operations, fault)
     if silence is None:
@@ -177,7 +181,10 @@ def unavailability(operations: Sequence[Operation], fault: Window) -> Measure:
 
 
 def longest_write_gap(operations: Sequence[Operation], within: Window) -> Window | None:
-    """The longest stretch overlapping the window in which no write succeeded, whole; None without writes."""
+    """Returns the longest gap between successful writes that overlaps the window, or None without writes.
+
+    The gap is not clipped to the window.
+    """
     writes = totals(operations)
     if writes.first_write_ns is None:
         return None
@@ -189,32 +196,33 @@ def longest_write_gap(operations: Sequence[Operation], within: Window) -> Window
 
 
 def write_gaps(operations: Sequence[Operation]) -> Iterator[Window]:
-    """The stretches between one write that succeeded and the next, from the first write to the last."""
+    """Yields the gaps between consecutive successful writes, from the run's first write to its last."""
     writes = totals(operations)
     return (Window(*gap) for gap in _gaps(writes, writes.acknowledged))
 
 
 def _gaps(writes: Totals, times: Sequence[int]) -> Iterable[tuple[int, int]]:
+    """Returns the (start, end) pairs between these times, extended to the run's first and last write."""
     if writes.first_write_ns is None or writes.last_write_ns is None:
         return ()
     return pairwise(chain([writes.first_write_ns], times, [max([writes.last_write_ns, *times[-1:]])]))
 
 
 def invoked_within(operations: Sequence[Operation], window: Window) -> Iterator[Operation]:
-    """The operations invoked within the window; `operations` are in the order of their invocation."""
+    """Yields the operations invoked within the window. `operations` must be ordered by invocation."""
     return between(operations, window.start_ns, window.end_ns)
 
 
 def too_little_load(
     operations: Sequence[Operation], fault: Window, sides: Sequence[frozenset[str]], name: str, minimum: int
 ) -> list[Reason]:
-    """Returns why the load during the fault proves nothing; empty if it was enough.
+    """Returns the reasons why the load during the fault proves nothing, or an empty list if it sufficed.
 
-    `sides` are the sets of members that each must have had clients; a side none of whose members a
-    client was connected to got no operation.
+    `sides` are the sets of members that must each have received an operation. `name` is the fault's name, and
+    `minimum` the required number of operations.
     """
     reached = Counter(op.last_member for op in invoked_within(operations, fault))
-    reasons = []
+    reasons: list[Reason] = []
     if reached.total() < minimum:
         reasons.append(doubts.TOO_FEW_OPERATIONS.about(count=reached.total(), fault=name, minimum=minimum))
     unreached = [", ".join(sorted(side)) for side in sides if side and side.isdisjoint(reached)]

@@ -1,9 +1,9 @@
 """Checks from the history that clients were active on every side of a partition. Pure.
 
-A client is at work from its invocation until it has an answer, however long that takes: a member that is cut
-off lets its clients wait, and one that refuses answers at once, and both are under load. The load is silent
-only where no client of a side asks anything or waits for an answer. How long a pause is one depends on how
-often the side's clients began something while the run was undisturbed.
+A client is active from its invocation until it has a response, however long that takes. A member that is cut
+off lets its clients wait, one that refuses responds at once, and both are under load. A side is idle only
+while none of its clients has a request open. How long a pause must be to count depends on how often the
+side's clients invoked operations while the run was undisturbed.
 """
 
 import heapq
@@ -21,16 +21,17 @@ from faultlab_operator.judge.availability import Window, invoked_within
 from faultlab_operator.judge.doubts import Reason
 
 MIN_IDLE_NS = NS_PER_S
-"""A shorter pause proves nothing: a busy machine may let a load generator wait as long."""
+"""The shortest pause that counts. A busy machine may make a load generator wait this long."""
 TURNS_MISSED = 20
-"""A pause is a silence if as many operations would have begun in it at the rate of before the fault."""
+"""A pause counts as idle time if this many operations would have begun in it, at the rate before the fault.
+"""
 MAX_IDLE_FRACTION = 0.25
 """The idle fraction of a fault, heal or settle phase above which clients saw too little of it."""
 
 
 @dataclass(frozen=True)
 class CoverageWindow:
-    """A part of the run in which each of these sets of members is to have clients at work."""
+    """A period of the run in which each of these sets of members must have active clients."""
 
     name: str
     window: Window
@@ -44,32 +45,33 @@ def uncovered_sides(
     longest_ns: int,
     held_up: Sequence[Window] = (),
 ) -> list[Reason]:
-    """Why the load proves too little, a reason for each part and side; empty where clients were at work.
+    """Returns a reason for each period and side whose clients were idle for too long.
 
-    `operations` are in the order of their invocation, up to the end of the load. No client waits longer than
-    `longest_ns`: an operation without an end is no client at work for ever. Nor is one while the load's own
-    process was `held_up`.
+    `operations` are ordered by invocation, up to the end of the load. An operation keeps its client active
+    for at most `max_wait_ns`, even if it never ended. No client is active during `load_stalls`, when the
+    load's own process did not run.
     """
     if not operations:
         return []
-    everywhere = frozenset(member for member in totals(operations).members if member is not None)
-    reasons = []
-    for part in parts:
-        for side in (everywhere, *(side for side in part.sides if side and side != everywhere)):
-            silent = _idle_time(operations, side, part.window, steady, longest_ns, held_up)
-            if silent is None:
+    all_members = frozenset(member for member in totals(operations).members if member is not None)
+    reasons: list[Reason] = []
+    for period in parts:
+        partial_sides = [side for side in period.sides if side and side != all_members]
+        for side in (all_members, *partial_sides):
+            idle = _idle_time(operations, side, period.window, steady, longest_ns, held_up)
+            if idle is None:
                 continue
-            where = "" if side == everywhere else f" on the side of {', '.join(sorted(side))}"
+            where = "" if side == all_members else f" on the side of {', '.join(sorted(side))}"
             reasons.append(
                 doubts.CLIENTS_IDLE.about(
                     where=where,
-                    idle_s=silent.seconds,
-                    length_s=part.window.seconds,
-                    part=part.name,
-                    start_s=silent.start_ns / NS_PER_S,
+                    idle_s=idle.seconds,
+                    length_s=period.window.seconds,
+                    part=period.name,
+                    start_s=idle.start_ns / NS_PER_S,
                 )
             )
-            if side == everywhere:
+            if side == all_members:
                 break
     return reasons
 
@@ -83,38 +85,46 @@ def _idle_time(
     held_up: Sequence[Window],
 ) -> Window | None:
     """Returns a window as long as the total idle time, from the first idle gap on; None if that is short."""
-    before = sum(op.member in side for op in invoked_within(operations, steady))
-    if not before or part.end_ns <= part.start_ns:
+    steady_count = sum(op.member in side for op in invoked_within(operations, steady))
+    if not steady_count or part.end_ns <= part.start_ns:
         return None
-    least_ns = max(MIN_IDLE_NS, int(TURNS_MISSED * steady.seconds / before * NS_PER_S))
-    # Earlier operations ended too long before the part to affect a pause that reaches into it.
+    min_pause_ns = max(MIN_IDLE_NS, int(TURNS_MISSED * steady.seconds / steady_count * NS_PER_S))
+    # Earlier operations ended too long before the period to affect a pause that reaches into it.
     from_ns = max(
-        part.start_ns - longest_ns - least_ns, next(op.start for op in operations if op.member in side)
+        part.start_ns - longest_ns - min_pause_ns, next(op.start for op in operations if op.member in side)
     )
     too_long_ns = max(MIN_IDLE_NS, MAX_IDLE_FRACTION * (part.end_ns - part.start_ns))
-    if not held_up and _most_idle_ns(operations, side, Window(from_ns, part.end_ns), least_ns) < too_long_ns:
+    if (
+        not held_up
+        and _most_idle_ns(operations, side, Window(from_ns, part.end_ns), min_pause_ns) < too_long_ns
+    ):
         return None
-    own = (op for op in between(operations, from_ns, part.end_ns) if op.member in side)
-    pauses = _pauses(own, from_ns, part.end_ns, longest_ns)
-    stalls = sorted((each.start_ns, each.end_ns) for each in held_up)
-    silent = [
+    side_operations = (op for op in between(operations, from_ns, part.end_ns) if op.member in side)
+    pauses = _pauses(side_operations, from_ns, part.end_ns, longest_ns)
+    stalls = sorted((stall.start_ns, stall.end_ns) for stall in held_up)
+    idle_windows = [
         Window(max(start_ns, part.start_ns), min(end_ns, part.end_ns))
         for start_ns, end_ns in _merged(heapq.merge(pauses, stalls))
-        if end_ns - start_ns >= least_ns and end_ns > part.start_ns and start_ns < part.end_ns
+        if end_ns - start_ns >= min_pause_ns and end_ns > part.start_ns and start_ns < part.end_ns
     ]
-    total_ns = sum(pause.end_ns - pause.start_ns for pause in silent)
+    total_ns = sum(pause.end_ns - pause.start_ns for pause in idle_windows)
     if total_ns < too_long_ns:
         return None
-    return Window(silent[0].start_ns, silent[0].start_ns + total_ns)
+    return Window(idle_windows[0].start_ns, idle_windows[0].start_ns + total_ns)
 
 
 def _most_idle_ns(
     operations: Sequence[Operation], side: frozenset[str], within: Window, least_ns: int
 ) -> int:
-    """An upper bound on the total of the pauses of at least `least_ns`, found without reading operations."""
-    invoked = [ticks for member, ticks in activity(operations).invoked.items() if member in side]
+    """Returns an upper bound on the total of the pauses of at least `min_pause_ns`, without reading
+    operations.
+    """
+    busy_ticks: set[int] = set()
     first, last = within.start_ns // TICK_NS, within.end_ns // TICK_NS
-    busy = (tick for tick in range(first + 1, last) if any(tick in ticks for ticks in invoked))
+    for member, ticks in activity(operations).invoked.items():
+        if member in side:
+            busy_ticks |= ticks.intersection(range(first + 1, last))
+    busy = sorted(busy_ticks)
     gaps_ns = ((later + 1 - earlier) * TICK_NS for earlier, later in pairwise([first, *busy, last]))
     return sum(gap_ns for gap_ns in gaps_ns if gap_ns >= least_ns)
 
@@ -122,7 +132,7 @@ def _most_idle_ns(
 def _pauses(
     operations: Iterable[Operation], from_ns: int, until_ns: int, longest_ns: int
 ) -> Iterator[tuple[int, int]]:
-    """The stretches in which none of the operations was open."""
+    """Yields the (start, end) of each interval in which none of the operations was open."""
     busy_until_ns = from_ns
     for op in operations:
         if op.start > busy_until_ns:
@@ -137,15 +147,15 @@ def _pauses(
 
 
 def _merged(stretches: Iterable[tuple[int, int]]) -> Iterator[tuple[int, int]]:
-    """Merges overlapping stretches, which are ordered by start."""
+    """Merges overlapping (start, end) intervals, which must be ordered by start."""
     current = None
-    for stretch in stretches:
+    for interval in stretches:
         if current is None:
-            current = stretch
-        elif stretch[0] <= current[1]:
-            current = (current[0], max(current[1], stretch[1]))
+            current = interval
+        elif interval[0] <= current[1]:
+            current = (current[0], max(current[1], interval[1]))
         else:
             yield current
-            current = stretch
+            current = interval
     if current is not None:
         yield current

@@ -36,13 +36,15 @@ from faultlab_operator.systems.contract import ReportSection
 
 @dataclass(frozen=True)
 class Decision:
+    """A run's verdict, with the results of its checks and its doubts."""
+
     verdict: Verdict
     checks: tuple[CheckRecord, ...]
     doubts: tuple[Reason, ...]
     checked_figures: ReportSection
     """The figures that were measured for an expectation."""
     checked_orders: tuple[ReportSection, ...]
-    """Likewise, the orders of the members' events."""
+    """The report sections on the order of members' events that were computed for an expectation."""
 
     @property
     def counts(self) -> bool:
@@ -51,7 +53,10 @@ class Decision:
 
 
 def decide(measured: Measurements, subject: Subject, checker: Checker, deadline: float) -> Decision:
-    """`deadline` is of `time.monotonic()`. Raises SpecError for an expectation that is not known."""
+    """Runs the checks, collects the doubts and decides the verdict.
+
+    `deadline` is a value of `time.monotonic()`. Raises SpecError for an unknown expectation.
+    """
     record = measured.record
     doubts = (
         *invalidity_reasons(measured, subject),
@@ -76,7 +81,10 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
 
 
 def _expectations(record: RunRecord) -> list[ExpectEntry]:
-    """Every scenario expects that the pods which its faults remove get Ready successors."""
+    """Returns the scenario's expectations, plus `recovered` if a removed pod got no Ready successor.
+
+    Every scenario implicitly expects such successors.
+    """
     expect = list(record.scenario_spec.expect)
     if unrecovered(record) and RECOVERED not in map(check_of, expect):
         expect.append(ExpectEntry(check=RECOVERED))
@@ -96,7 +104,7 @@ def _verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Sequence[
     if invalidity:
         return "Inconclusive"
     if any(reason.doubt in (IDLE_TARGET, IDLE_LINKS, ONLY_AT_START) for reason in doubts):
-        # A fault that met nothing cannot show that an expected anomaly is impossible.
+        # A fault that affected no traffic cannot show that an expected anomaly is impossible.
         failed = [check for check in failed if not check.anomaly]
     if failed:
         return "Fail"
@@ -106,6 +114,10 @@ def _verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Sequence[
 
 
 def _is_proof_in_any_run(record: RunRecord, failed: CheckRecord) -> bool:
-    """A pod without a successor is such a proof too: it needs no history, which may have been cut short."""
+    """Returns whether a failed check makes the run a Fail even if the run is invalid.
+
+    A safety violation does. So does a pod without a successor, because that needs no history, which may have
+    been cut short.
+    """
     lacks_successor = failed.check == RECOVERED and not failed.anomaly and bool(unrecovered(record))
     return lacks_successor or is_proof(failed)

@@ -1,4 +1,4 @@
-"""Looks up the declaration of any check, the judge's or a system's, for its words."""
+"""Looks up the declaration of any check, the judge's or a system's, to get its question and phrases."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -9,9 +9,15 @@ from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check, Measure, plain_phrases
 
-NUMBERS: Final[Mapping[str, Check[Measure]]] = {
-    name: check for system in SYSTEMS.values() for name, check in system.checks.decided_by(Measure).items()
-}
+
+def _collect_system_measures() -> dict[str, Check[Measure]]:
+    measures: dict[str, Check[Measure]] = {}
+    for system in SYSTEMS.values():
+        measures.update(system.checks.decided_by(Measure))
+    return measures
+
+
+NUMBERS: Final[Mapping[str, Check[Measure]]] = _collect_system_measures()
 """The measures of all system kinds, by name."""
 ANOMALIES: Final[Mapping[str, str]] = {check.anomaly: name for name, check in CHECKS.items() if check.anomaly}
 """Maps each anomaly of `CHECKS` to the check that finds it."""
@@ -19,24 +25,24 @@ EXPECTED_ANOMALY: Final = "An anomaly that this scenario expects to find."
 
 
 def declaration(check_name: str) -> Check[Any]:
-    """Returns the check of `CheckRecord.check`.
+    """Returns the declaration of the check that a `CheckRecord.check` names.
 
-    A stored verdict may name a check that this installation lacks. That one is called by its name.
+    A stored verdict may name a check that this installation lacks. Such a check gets a generic declaration.
     """
-    found = CHECKS.get(check_name) or INVARIANTS.get(check_name) or NUMBERS.get(check_name)
-    if found is not None:
-        return found
+    check = CHECKS.get(check_name) or INVARIANTS.get(check_name) or NUMBERS.get(check_name)
+    if check is not None:
+        return check
     name = check_name or "a check"
     held, violated = plain_phrases(name)
     return Check(name=name, question=f"Did {name} hold?", held=held, violated=violated, by=None)
 
 
 def check_of_anomaly(anomaly: str) -> str:
-    """Returns the name of the check whose violation is this anomaly; the anomaly's own if there is none."""
+    """Returns the name of the check whose violation is this anomaly, or else the anomaly's name."""
     checks = (*CHECKS.values(), *INVARIANTS.values())
     return next((check.name for check in checks if check.anomaly == anomaly), anomaly)
 
 
 def meaning_of(record: CheckRecord) -> str:
-    """Returns what to show beside a record's name."""
+    """Returns the sentence to show beside a record's name: usually the question of its check."""
     return EXPECTED_ANOMALY if record.anomaly else declaration(record.check or record.name).question

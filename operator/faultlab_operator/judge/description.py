@@ -1,6 +1,7 @@
-"""The judge's third step: the story, the lesson and the tables of a run whose verdict is decided."""
+"""The judge's third step: writes the story, the summary and the tables of a run whose verdict is decided."""
 
 from datetime import UTC, datetime
+from itertools import chain
 
 from faultlab.contract.run import OperationCounts, VerdictDocument
 from faultlab.history.totals import totals
@@ -29,21 +30,23 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
     """Returns the contents of verdict.json."""
     run, record, checks = measured.run, measured.record, decision.checks
     sections = [decision.checked_figures, *measured.accounts.values(), *decision.checked_orders]
-    told = subject.describe(sections)
+    description = subject.describe(sections)
 
     # A run that does not count cannot show that a setting prevented anything.
     prevented = prevention_notes(checks) if decision.counts else ()
-    notes = (*unready_notes(record, subject.unready), *traffic_notes(record), *prevented, *told.notes)
+    notes = (*unready_notes(record, subject.unready), *traffic_notes(record), *prevented, *description.notes)
 
-    own_figures = [figure for section in sections for figure in section.figures]
-    lesson = compose(run, decision.verdict, checks, told.story, ranked(checks, own_figures, told.figures))
-    headline = told.story.headline
+    own_figures = list(chain.from_iterable(section.figures for section in sections))
+    summary = compose(
+        run, decision.verdict, checks, description.story, ranked(checks, own_figures, description.figures)
+    )
+    headline = description.story.headline
     if any(check.check == AUDIT.name for check in failures(checks)):
-        headline = tuple(filter(None, (lesson.happened, lesson.cause)))
+        headline = tuple(filter(None, (summary.happened, summary.cause)))
     elif any(occurred(check) for check in checks) or run.kept.skipped or not headline:
-        headline = tuple(filter(None, (lesson.cause, lesson.happened)))
+        headline = tuple(filter(None, (summary.cause, summary.happened)))
 
-    own_tables = [table for section in sections for table in section.tables]
+    own_tables = list(chain.from_iterable(section.tables for section in sections))
     own_tables += power_failure_tables(record)
     elections, times = measured.elections, subject.times
     cpu = cpu_by_period(subject.steady_state)
@@ -69,21 +72,21 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         programs={name: record.versions[name] for name in record.members if name in record.versions},
         substitutions=record.substitutions,
         settings=record.spec,
-        story=(*notes, *told.story.sentences, *describe_wait(measured, subject.steady_state, checks)),
+        story=(*notes, *description.story.sentences, *describe_wait(measured, subject.steady_state, checks)),
         headline=headline,
         leader_title=leader_title(record, record.under_load),
-        parts=tuple(part for section in sections for part in section.parts),
+        parts=tuple(chain.from_iterable(section.parts for section in sections)),
         notes=notes,
         lost_writes=measured.durability.lost.total,
         not_stated={name: time.reason for name, time in times.items() if time.ms is None},
-        served=told.served,
-        heat_maps=tuple(heat_map for section in sections for heat_map in section.heat_maps),
-        tables=(*replacement_tables(record), *told.tables, *own_tables, *cpu_tables(cpu)),
-        service=told.service,
+        served=description.served,
+        heat_maps=tuple(chain.from_iterable(section.heat_maps for section in sections)),
+        tables=(*replacement_tables(record), *description.tables, *own_tables, *cpu_tables(cpu)),
+        service=description.service,
         aborted=record.aborted,
         cpu=cpu,
         traffic=record.traffic,
-        lesson=lesson,
+        lesson=summary,
     )
 
 

@@ -1,7 +1,7 @@
 """Declares the doubts: the reasons, other than an undecided check, why a run cannot pass.
 
-A doubt is declared here once, with its words. The code that finds one returns `DOUBT.about(...)`, and
-`make generate` lists them all in the reference.
+Each doubt is declared here once, with its message. The code that finds one returns `DOUBT.make_reason(...)`,
+and `make generate` lists them all in the reference.
 """
 
 from dataclasses import dataclass
@@ -10,20 +10,24 @@ from typing import Final, NamedTuple
 
 @dataclass(frozen=True, kw_only=True)
 class Doubt:
+    """One kind of reason why a run proves too little to pass."""
+
     name: str
-    """As the field `doubts` of verdict.json has it."""
+    """The name in the field `doubts` of verdict.json."""
     condition: str
     """When a run has this doubt."""
     words: str
-    """A clause for the verdict, with a `{place}` for each fact, and perhaps one for the `{remedy}`."""
+    """A clause for the verdict, with a `{placeholder}` for each fact, and perhaps one for the `{remedy}`."""
     remedy: str
     """What the user can change."""
     invalidates: bool
-    """True if the run does not count: `decision.py` says what can still fail it. Otherwise the doubt rules
-    out a Pass, and any unmet expectation is still a Fail."""
+    """Whether the doubt makes the run invalid. `decision.py` says what can still fail an invalid run.
+
+    Any other doubt rules out a Pass, but an unmet expectation is still a Fail.
+    """
 
     def about(self, **facts: object) -> "Reason":
-        """Returns this doubt as one run has it. `facts` fill the places in the words."""
+        """Returns this doubt as found in one run. `facts` fill the placeholders of the template."""
         return Reason(self, self.words.format(remedy=self.remedy, **facts))
 
 
@@ -201,7 +205,7 @@ SESSION_AFFINITY: Final = Doubt(
     invalidates=False,
 )
 
-# Did the load go on asking?
+# Did the load keep sending requests?
 
 LOAD_CHANGED: Final = Doubt(
     name="loadChanged",
@@ -489,5 +493,5 @@ MEMBER_NOT_SERVING: Final = Doubt(
     invalidates=False,
 )
 
-DOUBTS: Final = {each.name: each for each in list(globals().values()) if isinstance(each, Doubt)}
+DOUBTS: Final = {value.name: value for value in list(globals().values()) if isinstance(value, Doubt)}
 """All doubts by name, in the order above."""

@@ -31,23 +31,26 @@ ANOMALY_OCCURRED = "the expected anomaly occurred: "
 
 
 def check_expectations(expect: Sequence[ExpectEntry], findings: Findings) -> list[CheckRecord]:
-    """One record for each entry of `spec.expect` in its order, then each invariant that is not among them.
+    """Returns a record for each entry of `spec.expect`, in order, and then for each invariant not listed
+    there.
 
-    Raises SpecError for an expectation that is not known, or that is about no system of this run.
+    Raises SpecError for an expectation that is unknown, or that applies to no system of this run.
     """
     invariants = findings.invariants
-    parts = {scope.part for invariant in invariants.values() for scope in invariant.found if scope.part}
-    if wrong := _unknown(expect, invariants, findings.measured.numbers, sorted(parts)):
-        raise SpecError(wrong[0])
-    breakable = _breakable(invariants)
-    preventable = {breakable.get(str(entry.anomaly)) for entry in expect if entry.prevented_by}
-    records = []
+    parts: set[str] = set()
+    for invariant in invariants.values():
+        parts.update(scope.part for scope in invariant.found if scope.part)
+    if errors := _unknown(expect, invariants, findings.measured.numbers, sorted(parts)):
+        raise SpecError(errors[0])
+    invariant_by_anomaly = _breakable(invariants)
+    preventable = {invariant_by_anomaly.get(str(entry.anomaly)) for entry in expect if entry.prevented_by}
+    records: list[CheckRecord] = []
     for entry in expect:
-        found = _run_check(entry, findings)
-        if found is not None:
-            records.append(_as_expected(entry, found, is_preventable=_check_name(entry) in preventable))
+        record = _run_check(entry, findings)
+        if record is not None:
+            records.append(_as_expected(entry, record, is_preventable=_check_name(entry) in preventable))
     for name, invariant in invariants.items():
-        # None among the parts stands for all of them.
+        # An entry without `of` covers all components.
         expected_parts = {entry.of for entry in expect if _check_name(entry) == name}
         if None not in expected_parts and (rest := invariant.unasked(expected_parts)) is not None:
             records.append(_labelled(rest, name, ExpectEntry(check=name)))
@@ -65,17 +68,17 @@ def _run_check(entry: ExpectEntry, findings: Findings) -> CheckRecord | None:
         return unless_the_client_is_suspect(CHECKS[name].by.run(entry, findings), name, findings.measured.run)
     if name in findings.invariants:
         invariant = findings.invariants[name]
-        found = invariant.of_all() if entry.of is None else invariant.of(entry.of)
-        assert found is not None, "an invariant is listed only if some system has it"
-        return found
+        record = invariant.of_all() if entry.of is None else invariant.of(entry.of)
+        assert record is not None, "an invariant is listed only if some system has it"
+        return record
     if name in findings.measured.numbers:
-        found = _number_at_most(entry, findings.measured.numbers[name])
+        record = _number_at_most(entry, findings.measured.numbers[name])
         operations = findings.measured.run.operations
-        if found.result == "fail" and operations and name in NUMBERS and NUMBERS[name].by.is_timed:
+        if record.result == "fail" and operations and name in NUMBERS and NUMBERS[name].by.is_timed:
             under_load = [Window(operations[0].start, operations[-1].start)]
             if findings.starvation.disturbs(under_load):
-                return findings.starvation.excuse(found, under_load, "under load")
-        return found
+                return findings.starvation.excuse(record, under_load, "under load")
+        return record
     return None
 
 
@@ -89,13 +92,15 @@ def _as_expected(entry: ExpectEntry, found: CheckRecord, *, is_preventable: bool
     if entry.anomaly:
         return _opposite(entry, found)
     if is_preventable and was_never_tested(found):
-        # What prevents the anomaly in one part leaves the others nothing to defend against.
+        # What prevents the anomaly in one component leaves the others nothing to defend against.
         return msgspec.structs.replace(found, result="pass")
     return found
 
 
 def record_name(entry: ExpectEntry) -> str:
-    """The name under which an entry of `spec.expect` is shown: `anomaly p99TooHigh of /cart during fault`."""
+    """Returns the display name of an entry of `spec.expect`, such as `anomaly p99TooHigh of /cart during
+    fault`.
+    """
     name = f"anomaly {entry.anomaly}" if entry.anomaly else str(entry.check)
     if part := entry.part:
         name += f" of {printable(part)}"
@@ -103,7 +108,10 @@ def record_name(entry: ExpectEntry) -> str:
 
 
 def _labelled(found: CheckRecord, check: str, entry: ExpectEntry) -> CheckRecord:
-    """Says what the record is about. It has a damage if and only if the check was violated."""
+    """Returns the record with its name, check, anomaly and component set.
+
+    The result has a damage if and only if the check was violated.
+    """
     damage = None
     if found.result == "fail":
         damage = found.damage or Damage(1, "count", declaration(check).violated)
@@ -124,25 +132,30 @@ def expectation_errors(
     *,
     has_load: bool = True,
 ) -> list[str]:
-    """Returns a message for each expectation that is invalid for these system kinds and parts."""
+    """Returns a message for each expectation that is invalid for these system kinds and components."""
     systems = [SYSTEMS[kind] for kind in kinds if kind in SYSTEMS]
-    invariants = [name for system in systems for name in system.checks.decided_by(Invariant)]
-    numbers = [name for system in systems for name in system.checks.decided_by(Measure)]
-    of_load = (
+    invariants: list[str] = []
+    numbers: list[str] = []
+    history_checks: set[str] = set()
+    for system in systems:
+        invariants.extend(system.checks.decided_by(Invariant))
+        numbers.extend(system.checks.decided_by(Measure))
+        history_checks.update(system.checks.decided_by(OfHistory))
+    load_checks = (
         *(CHECKS.keys() - own_checks().keys()),
-        *(name for name, each in NUMBERS.items() if each.by.of_load),
+        *(name for name, check in NUMBERS.items() if check.by.of_load),
     )
-    named = [ANOMALIES.get(str(entry.anomaly), entry.check) for entry in expect]
+    check_names = [ANOMALIES.get(str(entry.anomaly), entry.check) for entry in expect]
     foreign = [
         f"expect[{index}]: no system of this scenario has the check {name}"
-        for index, name in enumerate(named)
-        if name in own_checks() and not any(name in system.checks.decided_by(OfHistory) for system in systems)
+        for index, name in enumerate(check_names)
+        if name in own_checks() and name not in history_checks
     ]
     without_load = [
         f"expect[{index}]: {entry.check or entry.anomaly} is judged from a load's history, and "
         f"this scenario has none: write one of {', '.join(sorted(invariants))}"
         for index, entry in enumerate(expect)
-        if not has_load and named[index] in of_load
+        if not has_load and check_names[index] in load_checks
     ]
     return foreign or without_load or _unknown(expect, invariants, numbers, parts)
 
@@ -153,9 +166,10 @@ def _unknown(
     numbers: Collection[str],
     parts: Sequence[str],
 ) -> list[str]:
+    """Returns a message for each entry that names an unknown check, anomaly or component, or misuses `of`."""
     checks = (*CHECKS, *invariants, *numbers, ALWAYS_CHECKED)
     anomalies = (*ANOMALIES, *_breakable(invariants))
-    errors = []
+    errors: list[str] = []
     for index, entry in enumerate(expect):
         name, anomaly, part = entry.check, entry.anomaly, entry.of
         if is_leak_check(entry):
@@ -168,8 +182,8 @@ def _unknown(
         elif part is not None and (name in CHECKS or name in numbers or anomaly in ANOMALIES):
             errors.append(f"expect[{index}]: {name or anomaly} is about the whole run: leave `of` out")
         elif part is not None and part not in parts:
-            there = f"write one of {', '.join(parts)}" if parts else "leave `of` out"
-            errors.append(f"expect[{index}]: no system of this scenario has a part {part}: {there}")
+            advice = f"write one of {', '.join(parts)}" if parts else "leave `of` out"
+            errors.append(f"expect[{index}]: no system of this scenario has a part {part}: {advice}")
     return errors
 
 
@@ -189,14 +203,17 @@ def names_of_anomalies() -> tuple[str, ...]:
 
 
 def is_proof(record: CheckRecord) -> bool:
-    """Whether the record proves a safety violation that the scenario did not expect."""
+    """Returns whether the record proves a safety violation that the scenario did not expect."""
     if record.result != "fail" or record.anomaly is not None:
         return False
     return record.check in INVARIANTS or (record.check in CHECKS and CHECKS[record.check].by.safety)
 
 
 def _opposite(entry: ExpectEntry, found: CheckRecord) -> CheckRecord:
-    """The system is expected to break: a run in which it does not is no Pass, unless that was prevented."""
+    """Inverts the result of a check whose anomaly is expected.
+
+    An anomaly that did not occur fails the entry, unless a setting was meant to prevent it.
+    """
     if entry.prevented_by and (found.result == "pass" or was_never_tested(found)):
         return prevented(found, entry.prevented_by)
     if found.result == "fail":
@@ -209,22 +226,24 @@ def _opposite(entry: ExpectEntry, found: CheckRecord) -> CheckRecord:
 
 
 def _number_at_most(entry: ExpectEntry, stated: Sequence[Measurement]) -> CheckRecord:
-    """Checks the largest value over all systems against the limit. Where one has none, only a greater one
-    than allowed decides."""
+    """Checks the largest value over all systems against the entry's `atMost`.
+
+    If some system has no value, the check can fail but cannot pass.
+    """
     name, limit = str(entry.check), entry.at_most or ""
     try:
         at_most = float(limit)
     except ValueError as error:
         raise SpecError(f'expect {name} needs a number: write for example atMost: "1.25"') from error
-    worst = max(stated, key=lambda each: (each.number or 0.0, each.explanation))
+    worst = max(stated, key=lambda measurement: (measurement.number or 0.0, measurement.explanation))
     greatest = worst.number or 0.0
-    missing = [each.explanation for each in stated if each.number is None]
+    missing = [measurement.explanation for measurement in stated if measurement.number is None]
     if missing and greatest <= at_most:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {missing[0]}")
     # Rounding must not make an excess look like the limit itself.
     digits = 2
     while round(greatest, digits) <= at_most < greatest:
         digits += 1
-    compared = f"{greatest:.{digits}f}: {worst.explanation}; at most {limit} expected"
-    record = CheckRecord(name, "pass" if greatest <= at_most else "fail", 0, 0.0, compared)
+    message = f"{greatest:.{digits}f}: {worst.explanation}; at most {limit} expected"
+    record = CheckRecord(name, "pass" if greatest <= at_most else "fail", 0, 0.0, message)
     return msgspec.structs.replace(record, damage=worst.damage, figures=worst.figures)

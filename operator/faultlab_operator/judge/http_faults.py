@@ -1,4 +1,4 @@
-"""Doubts a run whose HTTP faults affected nothing, or whose relays did not do just what they should. Pure."""
+"""Finds the doubts about HTTP faults that affected nothing, and about relays that misbehaved. Pure."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -17,7 +17,7 @@ SATURATED_PERCENT: Final = 85
 
 
 def affected_nothing(fault: FaultRecord) -> Reason | None:
-    """Says why, if the fault was injected and no request was affected."""
+    """Returns a doubt if an HTTP fault was injected but affected no request, and None otherwise."""
     if fault.injected_at is None or fault.http is None or fault.http.affected or fault.http.lost:
         return None
     path = (fault.spec.get("match") or {}).get("path")
@@ -25,31 +25,40 @@ def affected_nothing(fault: FaultRecord) -> Reason | None:
 
 
 def relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]:
+    """Yields a doubt for each relay that was lost, broke connections, was saturated or was bypassed."""
     counts = {fault.name: fault.http for fault in record.faults if fault.http is not None}
-    lost = {pod for each in counts.values() for pod in each.lost}
-    lost |= {pod for each in record.calls for pod in each.lost}
+    lost: set[str] = set()
+    for fault_counts in counts.values():
+        lost.update(fault_counts.lost)
+    for calls in record.calls:
+        lost.update(calls.lost)
     if lost:
         yield doubts.RELAY_LOST.about(pods=names(sorted(lost)))
         return
     # Faults and entries on one port report the same connections.
-    broken = [each.ended_in_use + each.broken_connections for each in counts.values()]
-    broken += [_broken_under_load(each, record, timeline) for each in record.calls]
+    broken = [fault_counts.ended_in_use + fault_counts.broken_connections for fault_counts in counts.values()]
+    broken += [_broken_under_load(calls, record, timeline) for calls in record.calls]
     if any(broken):
         yield doubts.RELAY_BROKE_CALLS.about(connections=counted(max(broken), "connection"))
-    for name, each in counts.items():
-        if each.cpu_percent >= SATURATED_PERCENT:
-            yield doubts.RELAY_SATURATED.about(fault=name, percent=each.cpu_percent)
-        if each.bypassed_bytes and each.affected:
-            yield doubts.RELAY_BYPASSED.about(fault=name, size=byte_size(each.bypassed_bytes))
+    for name, fault_counts in counts.items():
+        if fault_counts.cpu_percent >= SATURATED_PERCENT:
+            yield doubts.RELAY_SATURATED.about(fault=name, percent=fault_counts.cpu_percent)
+        if fault_counts.bypassed_bytes and fault_counts.affected:
+            yield doubts.RELAY_BYPASSED.about(fault=name, size=byte_size(fault_counts.bypassed_bytes))
 
 
 def _broken_under_load(calls: CallsRecord, record: RunRecord, timeline: Timeline) -> int:
-    """Ending older connections before the load is what the relays are put in place early for."""
+    """Returns the number of connections that the relay broke while the load was being judged.
+
+    Earlier ones do not count: relays are started early so that they end older connections before the load.
+    """
     if record.load_started_at is None:
         return 0
     zero_ns = wall_ns(record.load_started_at)
 
-    def until(time_ns: int) -> int:
-        return max((each.broken for each in calls.readings if each.time_ns <= zero_ns + time_ns), default=0)
+    def count_until(time_ns: int) -> int:
+        return max(
+            (reading.broken for reading in calls.readings if reading.time_ns <= zero_ns + time_ns), default=0
+        )
 
-    return until(timeline.end_ns) - until(timeline.start_ns)
+    return count_until(timeline.end_ns) - count_until(timeline.start_ns)

@@ -1,7 +1,8 @@
 """Checks the systems' invariants against their members' events. Pure.
 
-The invariants are the systems' own (`System.checks`). Always checked, whatever a scenario expects, of each
-system by itself and of each of its parts: what the members of one say proves nothing of another.
+Each system declares its invariants in `System.checks`. They are always checked, whatever a scenario expects.
+Each system and each of its components is checked separately, because the events of one prove nothing about
+another.
 """
 
 import time
@@ -25,18 +26,24 @@ from faultlab_operator.systems.checks import Check, Invariant, Measure, Measurem
 from faultlab_operator.systems.contract import Judge, ReportSection, System, SystemRun
 
 MAX_OFFENDING_EVENTS = 20
-"""Evidence is for reading: the first violations say it all."""
+"""The limit on the events kept as evidence. People read them, and the first violations are enough."""
 
-INVARIANTS: Final[Mapping[str, Check[Invariant]]] = {
-    name: check for system in SYSTEMS.values() for name, check in system.checks.decided_by(Invariant).items()
-}
+
+def _collect_invariants() -> dict[str, Check[Invariant]]:
+    invariants: dict[str, Check[Invariant]] = {}
+    for system in SYSTEMS.values():
+        invariants.update(system.checks.decided_by(Invariant))
+    return invariants
+
+
+INVARIANTS: Final[Mapping[str, Check[Invariant]]] = _collect_invariants()
 """The invariants of all system kinds, by name."""
 _ORDER: Final = ("fail", "unknown", "pass")
 """Results from worst to best; the worst counts if several systems share an invariant."""
 
 
 class Scope(NamedTuple):
-    """The system, or part of one, that an invariant was checked for."""
+    """The system, or component of a system, that an invariant was checked for."""
 
     system: str
     part: str | None
@@ -53,19 +60,25 @@ class InvariantResult:
     found: Mapping[Scope, CheckRecord]
 
     def of(self, part: str) -> CheckRecord:
-        """Returns the result for one part."""
-        own = {scope: record for scope, record in self.found.items() if scope.part == part}
-        return _of_all(own)
+        """Returns the result for one component."""
+        matching = {scope: record for scope, record in self.found.items() if scope.part == part}
+        return _of_all(matching)
 
     def of_all(self, but: Collection[str | None] = ()) -> CheckRecord | None:
-        """Combines the results of all scopes except some parts; None if none remains."""
-        left = {scope: record for scope, record in self.found.items() if scope.part not in (but or ())}
-        return _of_all(left) if left else None
+        """Merges the results of all scopes except the excluded components.
+
+        Returns None if no scope remains.
+        """
+        remaining = {scope: record for scope, record in self.found.items() if scope.part not in (but or ())}
+        return _of_all(remaining) if remaining else None
 
     def unasked(self, but: Collection[str | None]) -> CheckRecord | None:
-        """Returns the result to report without an expectation; None if nothing could have violated it."""
-        found = self.of_all(but)
-        return None if found is None or (INVARIANTS[self.name].by.idle and not found.operations) else found
+        """Returns the result to report for the components that no expectation lists.
+
+        Returns None if there are none, or if nothing could have violated the invariant.
+        """
+        merged = self.of_all(but)
+        return None if merged is None or (INVARIANTS[self.name].by.idle and not merged.operations) else merged
 
 
 def check_invariants(
@@ -73,42 +86,47 @@ def check_invariants(
 ) -> dict[str, InvariantResult]:
     """Checks every invariant; the result is `unknown` if the members reported no relevant events."""
     by_member = _by_member(events)
-    found: dict[str, dict[Scope, CheckRecord]] = {}
+    results: dict[str, dict[Scope, CheckRecord]] = {}
     for name, kind in record.kinds_of_systems.items():
         system = SYSTEMS.get(kind)
         if system is None:
             continue
-        own = _of_system(record, name, by_member)
-        invariants = {each: check.by for each, check in system.checks.decided_by(Invariant).items()}
+        system_events = _of_system(record, name, by_member)
+        invariants = {
+            check_name: check.by for check_name, check in system.checks.decided_by(Invariant).items()
+        }
         for part in _parts(record, name, system) or (None,):
-            about = [event for event in own if system.checks.part(event) == part]
+            part_events = [event for event in system_events if system.checks.part(event) == part]
             needs_history = any(check.again is not None for check in invariants.values())
-            written = [event for event in history if not part or event.key == part] if needs_history else []
+            part_history = (
+                [event for event in history if not part or event.key == part] if needs_history else []
+            )
             for invariant, check in invariants.items():
-                held = _check_events(invariant, check, about)
+                result = _check_events(invariant, check, part_events)
                 if check.again is not None:
-                    held = _both(held, check.again(written, judge), check)
-                found.setdefault(invariant, {})[Scope(name, part)] = held
-    return {name: InvariantResult(name, by_scope) for name, by_scope in found.items()}
+                    result = _both(result, check.again(part_history, judge), check)
+                results.setdefault(invariant, {})[Scope(name, part)] = result
+    return {name: InvariantResult(name, by_scope) for name, by_scope in results.items()}
 
 
 def accounts(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, ReportSection]:
-    """Collects each system's own account of the run."""
-    return {name: system.display.account(own) for name, system, own in system_runs(run, faults)}
+    """Returns each system's section of the report, by the system's name."""
+    return {name: system.display.account(system_run) for name, system, system_run in system_runs(run, faults)}
 
 
 def numbers(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, list[Measurement]]:
     """Collects the systems' own measurements, by name."""
-    found: dict[str, list[Measurement]] = {}
-    for _, system, own in system_runs(run, faults):
+    measurements: dict[str, list[Measurement]] = {}
+    for _, system, system_run in system_runs(run, faults):
         for name, check in system.checks.decided_by(Measure).items():
-            found.setdefault(name, []).append(Measurement(*check.by.take(own)))
-    return found
+            measurements.setdefault(name, []).append(Measurement(*check.by.take(system_run)))
+    return measurements
 
 
 def system_runs(
     run: RecordedRun, faults: Sequence[FaultWindow]
 ) -> Iterator[tuple[str, System[Any], SystemRun]]:
+    """Yields the name, the definition and the view of the run of each system whose kind is known."""
     record, by_member = run.record, _by_member(run.events)
     records = {fault.name: fault for fault in record.faults}
     targets = {fault.name: tuple(fault.onsets) if fault.action else fault.cut_off for fault in record.faults}
@@ -116,7 +134,7 @@ def system_runs(
         system = SYSTEMS.get(kind)
         if system is None:
             continue
-        own = SystemRun(
+        system_run = SystemRun(
             record.settings_of(name),
             _parts(record, name, system),
             record.spec.get("expect") or (),
@@ -127,7 +145,7 @@ def system_runs(
             lambda operations: stale_reads(operations)[1],
             fault_records=[records[fault.name] for fault in faults],
         )
-        yield name, system, own
+        yield name, system, system_run
 
 
 def _by_member(events: Iterable[RunEvent]) -> dict[str, list[RunEvent]]:
@@ -140,7 +158,9 @@ def _by_member(events: Iterable[RunEvent]) -> dict[str, list[RunEvent]]:
 
 def _of_system(record: RunRecord, name: str, by_member: Mapping[str, list[RunEvent]]) -> list[RunEvent]:
     members = (*record.members.get(name, ()), *record.passing.get(name, ()))
-    events = (event for member in members for event in by_member.get(member, ()))
+    events: list[RunEvent] = []
+    for member in members:
+        events += by_member.get(member, ())
     return sorted(events, key=lambda event: event.id)
 
 
@@ -159,9 +179,14 @@ def _check_events(name: str, check: Invariant, events: Sequence[RunEvent]) -> Ch
 
 
 def _both(by_events: CheckRecord, by_history: CheckRecord, check: Invariant) -> CheckRecord:
-    """Combines the results from events and history. Silence is a pass if members only report violations."""
+    """Combines an invariant's result from the members' events with its result from the clients' history.
+
+    Members only report violations, so their silence counts as a pass. If the two disagree, the result is
+    unknown.
+    """
     by_members: Literal["fail", "pass"] = "fail" if by_events.result == "fail" else "pass"
-    result, message = by_history.result, by_events.message if by_members == "fail" else by_history.message
+    result = by_history.result
+    message = by_events.message if by_members == "fail" else by_history.message
     exercised = by_history.exercised
     if result == "unknown" and by_history.operations:
         exercised = bool(by_events.operations)
@@ -169,8 +194,11 @@ def _both(by_events: CheckRecord, by_history: CheckRecord, check: Invariant) -> 
         message = message if by_events.operations else check.idle
     elif result not in ("unknown", by_members):
         result = "unknown"
-        seen = by_events.message if by_members == "fail" else "no member reported that"
-        message = f"judged twice, with two answers: by the clients' history, {by_history.message}; but {seen}"
+        members_report = by_events.message if by_members == "fail" else "no member reported that"
+        message = (
+            f"judged twice, with two answers: by the clients' history, {by_history.message}; "
+            f"but {members_report}"
+        )
     elif result == "pass" and check.idle and not by_history.operations:
         result, message, exercised = "unknown", check.idle, False
     evidence: dict[str, Any] = {**(by_history.evidence or {}), **(by_events.evidence or {})}
@@ -188,8 +216,10 @@ def _both(by_events: CheckRecord, by_history: CheckRecord, check: Invariant) -> 
 
 
 def _of_all(found: Mapping[Scope, CheckRecord]) -> CheckRecord:
-    """Merges the records of several scopes, naming each. Scopes with no opportunity for a violation are left
-    out if another had one."""
+    """Merges the records of several scopes into one, whose message names each scope.
+
+    Scopes that had no opportunity for a violation are left out if another scope had one.
+    """
     by_scope = found
     if all(INVARIANTS[record.name].by.idle for record in found.values()):
         by_scope = {scope: record for scope, record in found.items() if record.operations} or found
@@ -217,18 +247,25 @@ def _total_damage(found: Mapping[Scope, CheckRecord]) -> Damage | None:
     damages = {scope: record.damage for scope, record in found.items() if record.damage is not None}
     if not damages:
         return None
-    # A part's clause names the part already.
-    clauses = [each.clause if scope.part else f"{each.clause} ({scope})" for scope, each in damages.items()]
+    clauses: list[str] = []
+    onsets_ns: list[int] = []
+    for scope, damage in damages.items():
+        # A component's clause names the component already.
+        clauses.append(damage.clause if scope.part else f"{damage.clause} ({scope})")
+        onsets_ns += damage.onsets_ns
     return Damage(
         sum(damage.size for damage in damages.values()),
         next(iter(damages.values())).unit,
         names(clauses),
-        tuple(sorted(onset for damage in damages.values() for onset in damage.onsets_ns)),
+        tuple(sorted(onsets_ns)),
     )
 
 
 def _total_figures(records: Iterable[CheckRecord]) -> tuple[Figure, ...]:
-    """Amounts add up over the scopes; of times, shares and rates the greatest counts."""
+    """Merges the figures of several scopes.
+
+    Amounts are added; for times, shares and rates the largest is kept.
+    """
     totals: dict[str, Figure] = {}
     for record in records:
         for figure in record.figures:

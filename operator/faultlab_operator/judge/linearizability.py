@@ -26,40 +26,48 @@ STALE_NOTE = (
 )
 
 MAX_EVIDENCE = 200
-"""Operations of an offending window that are written down; minimal windows are far smaller."""
+"""The limit on the operations of a violating window that are recorded. Minimal windows are far smaller."""
 
 Checker = Callable[[Iterable[Event], str, float], CheckResult]
-"""Events, model, time limit in seconds. Out of time or memory is `unknown`."""
+"""A checker's arguments are the events, the model and a time limit in seconds.
+
+Its result is `unknown` if it runs out of time or memory.
+"""
 
 
 def faultlab_checker(events: Iterable[Event], model: str, time_limit_s: float) -> CheckResult:
-    """The project's own checker."""
+    """Runs the project's own checker on all usable cores."""
     return check(events, model, time_limit_s=time_limit_s, cores=usable_cores())
 
 
 @dataclass
 class HistoryChecks:
-    """Each check is made once, when first asked for.
+    """Runs the checker on a history. Each check runs once, when it is first needed.
 
-    `deadline` is of `time.monotonic()`; out of time or memory is `unknown`, never a guess.
+    `deadline` is a value of `time.monotonic()`. A check that runs out of time or memory is `unknown`, never a
+    guess.
     """
 
     events: Iterable[Event]
     weak_reads: str
-    """The setting by which reads may be stale, as it is written; empty where they must not."""
+    """The setting that allows stale reads, as a manifest would write it. Empty if reads must not be stale."""
     checker: Checker
     deadline: float
     gap_ns: int | None = None
-    """From this time on operations may be missing, so only a violation before it is proof."""
+    """The time from which operations may be missing. Only a violation before that time is proof."""
 
     @cached_property
     def linearizable(self) -> CheckRecord:
-        """Every operation, key by key, against a register with compare-and-set, a list or a counter."""
+        """The result of checking each key as a register with compare-and-set, a list or a counter."""
         return self._ask("linearizable", MODEL, "")
 
     @cached_property
     def promised(self) -> CheckRecord:
-        """`linearizable`, or with weak reads that the writes are, and that there was no phantom read."""
+        """The result of checking the consistency that the settings promise.
+
+        That is `linearizable`. With weak reads, only the writes must be linearizable, and no read may return
+        a value that nobody wrote.
+        """
         if not self.weak_reads:
             return self.linearizable
         return self._ask("promisedReads", STALE_MODEL, STALE_NOTE.format(self.weak_reads))
@@ -69,41 +77,42 @@ class HistoryChecks:
         return replace(self, events=events)._ask(model, model, "")
 
     def _ask(self, name: str, model: str, note: str) -> CheckRecord:
+        """Checks the history up to `gap_ns`. If there is a gap, the result is `fail` or `unknown`."""
         if self.gap_ns is None:
             return self._check(name, model, note)
         complete = (event for event in self.events if event.time < self.gap_ns)
-        found = replace(self, events=complete)._check(name, model, note)
-        if found.result == "fail":
-            return found
+        record = replace(self, events=complete)._check(name, model, note)
+        if record.result == "fail":
+            return record
         message = (
             f"no violation was found up to {self.gap_ns / NS_PER_S:.1f} s; after that a load worker's "
             "operations may be missing from the history, so the rest proves nothing"
         )
-        return CheckRecord(name, "unknown", found.operations, found.time_ms, message)
+        return CheckRecord(name, "unknown", record.operations, record.time_ms, message)
 
     def _check(self, name: str, model: str, note: str) -> CheckRecord:
         if not self.events:
             return CheckRecord(name, "unknown", 0, 0.0, f"{note}there is no history")
         started = time.perf_counter()
         try:
-            found = self.checker(self.events, model, max(0.1, self.deadline - time.monotonic()))
+            outcome = self.checker(self.events, model, max(0.1, self.deadline - time.monotonic()))
         except HistoryError as error:
             message = f"{note}the history is not well formed: {error}"
             return CheckRecord(name, "unknown", 0, (time.perf_counter() - started) * 1000, message)
         elapsed_ms = (time.perf_counter() - started) * 1000
-        message = note + found.message
-        if found.result != "invalid":
-            result = "pass" if found.result == "valid" else "unknown"
-            return CheckRecord(name, result, found.operations, elapsed_ms, message)  # type: ignore[arg-type]
+        message = note + outcome.message
+        if outcome.result != "invalid":
+            result = "pass" if outcome.result == "valid" else "unknown"
+            return CheckRecord(name, result, outcome.operations, elapsed_ms, message)  # type: ignore[arg-type]
         return CheckRecord(
-            name, "fail", found.operations, elapsed_ms, message, _window(found), damage=_damage(found)
+            name, "fail", outcome.operations, elapsed_ms, message, _window(outcome), damage=_damage(outcome)
         )
 
 
 def _damage(found: CheckResult) -> Damage:
-    """The search ends at the first key without an order, so there may be many more."""
-    left_over = [each for each in found.window if each.index not in found.order]
-    onset_ns = max((each.start for each in left_over or found.window), default=None)
+    """Returns a damage of "at least 1", because the search ends at the first key that has no valid order."""
+    left_over = [operation for operation in found.window if operation.index not in found.order]
+    onset_ns = max((operation.start for operation in left_over or found.window), default=None)
     clause = f"answer fits no order of the operations{f' on key {found.key}' if found.key else ''}"
     return counted_damage(1, clause, clause, [onset_ns], at_least=True)
 

@@ -49,14 +49,14 @@ def calibration_notes(
 
     `steady` is the last stretch before the first fault or change of a system.
     """
-    remarks = []
-    wanted = arrival.operations_per_second
+    remarks: list[str] = []
+    target_rate = arrival.operations_per_second
     due = sum(1 for _ in due_within(operations, steady))
-    if wanted and due and due / steady.seconds < MET * wanted:
+    if target_rate and due and due / steady.seconds < MET * target_rate:
         writes = offered_writes_per_s(operations, steady)
         remarks.append(
-            f"This machine managed {due / steady.seconds:,.0f} of the {wanted:,.0f} operations/s that were "
-            f"wanted ({writes:,.0f} writes/s), and was given no more."
+            f"This machine managed {due / steady.seconds:,.0f} of the {target_rate:,.0f} operations/s "
+            f"that were wanted ({writes:,.0f} writes/s), and was given no more."
         )
     late_ms = _median_ms(activity(operations).latencies - Activity(_during(operations, faults)).latencies)
     # Where a system refuses what it has no capacity for, others wait for it, on any machine.
@@ -65,7 +65,7 @@ def calibration_notes(
             f"Half of the answers took longer than {late_ms:,.0f} ms, even while nothing was cut off: "
             + (
                 "this machine was slow."
-                if wanted
+                if target_rate
                 else "this machine is slow, or the load's users are too many."
             )
         )
@@ -73,14 +73,15 @@ def calibration_notes(
 
 
 def _during(operations: Sequence[Operation], faults: Sequence[Window]) -> Iterator[Operation]:
-    """The operations that were due while a fault was active."""
+    """Yields the operations that were due while a fault was active."""
     starts, ends = sorted(fault.start_ns for fault in faults), sorted(fault.end_ns for fault in faults)
     near = around(operations, starts[0], ends[-1]) if faults else ()
+    # A fault is active at a time if more faults have started than have ended by then.
     return (op for op in near if bisect_right(starts, due := op.due) != bisect_right(ends, due))
 
 
 def _median_ms(counts: Counter[int]) -> float | None:
-    """The median of `Activity.latencies`."""
+    """Returns the median of `Activity.latencies` in milliseconds, or None if there are none."""
     if not counts:
         return None
     latencies = sorted(counts)

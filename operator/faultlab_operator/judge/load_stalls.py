@@ -1,4 +1,4 @@
-"""Says why a load stood still, and what to change: a line of the user's code, or the machine. Pure."""
+"""Explains why a load stalled, and what to change: a line of the user's code, or the machine. Pure."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -29,9 +29,11 @@ _COMPUTES: Final = (
 
 
 def explain_stalls(stalls: Sequence[LoadChange]) -> list[Reason]:
-    """One reason for each of the lines that blocked longest, and one if the machine had its part."""
+    """Returns a reason for each of the source lines that blocked longest, and one if the machine caused a
+    stall.
+    """
     by_line: dict[tuple[str, int], Reason] = {}
-    for stall in sorted(stalls, key=lambda each: -_blocked_ns(each)):
+    for stall in sorted(stalls, key=lambda change: -_blocked_ns(change)):
         if (blocker := stall.blocker) is not None:
             by_line.setdefault((blocker.file, blocker.line), _blocked(stall, blocker))
     reasons = list(by_line.values())[:MOST_LINES]
@@ -46,7 +48,7 @@ def _blocked_ns(stall: LoadChange) -> int:
 
 
 def _is_by_machine(stall: LoadChange) -> bool:
-    """Whether most of the stall, and enough to count by itself, was no line's doing."""
+    """Returns whether most of the stall, and at least a second, was not caused by the user's code."""
     if stall.blocker is not None and stall.blocker.repeated:
         return False
     return stall.lasted_ns - _blocked_ns(stall) >= max(NS_PER_S, _blocked_ns(stall))

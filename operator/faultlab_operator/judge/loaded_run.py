@@ -40,7 +40,7 @@ from faultlab_operator.runs.resource_usage import UsageRecord, read_usage_record
 from faultlab_operator.systems import SYSTEMS
 
 LAG_NS = 2 * NS_PER_S
-"""How far a member may be behind that answers reads by itself, once all is healed and has settled."""
+"""How far a member that serves reads by itself may lag, once all faults are healed and it has settled."""
 
 
 @dataclass(frozen=True)
@@ -49,11 +49,11 @@ class RecordedRun:
 
     record: RunRecord
     history: Iterable[Event]
-    """A long run's events are read from the file again on each iteration; prefer `operations`."""
+    """The history's events. A long run reads them from the file on each iteration, so prefer `operations`."""
     operations: Sequence[Operation]
-    """In the order of their invocation; those before the first event that is not well formed.
+    """The operations in order of invocation, up to the first malformed event.
 
-    On disk for a long run: see `faultlab.history.table`.
+    A long run keeps them on disk: see `faultlab.history.table`.
     """
     events: list[RunEvent]
     resource_usage: UsageRecord = field(default_factory=UsageRecord)
@@ -71,7 +71,7 @@ class RecordedRun:
 
     @cached_property
     def client_notes(self) -> Notes:
-        """What the load says about the user's own client."""
+        """The load's notes on the user's own client."""
         return notes_in(self.history)
 
     @cached_property
@@ -83,8 +83,10 @@ class RecordedRun:
 
     @cached_property
     def kept(self) -> Kept:
-        """The fate of the acknowledged writes; undecided with rival leaders or without a load's final
-        read."""
+        """What became of the acknowledged writes.
+
+        Nothing is judged if there are rival leaders, no load, or a load of requests to a service.
+        """
         if self.rivals or not self.record.has_load or self.record.of_requests:
             return Kept(0, [], 0, 0)
         if self.contents is not None:
@@ -101,46 +103,50 @@ class RecordedRun:
 
     @cached_property
     def moments(self) -> dict[str, Moment]:
-        """By fault: what a load must have written and read for a loss by that fault to show.
+        """The point at which each fault may have lost writes, by the fault's name.
 
-        A kill loses what was written before it, and has certainly happened once it is confirmed; so does
-        the removal of pods, once they are gone. Any other fault may also lose what is written while it lasts.
+        A kill loses what was written before it, and has certainly happened once it is confirmed. The same
+        goes for the removal of pods, once they are gone. Any other fault may also lose what is written while
+        it lasts.
         """
-        record, moments = self.record, {}
+        record = self.record
+        points: dict[str, Moment] = {}
         for fault in record.faults if record.load_started_at else ():
             if fault.onset and fault.injected_at:
                 onset_ns = history_ns(record, fault.onset)
                 removed = fault.replacement.removed if fault.replacement else ()
-                if gone_ns := max(
-                    (history_ns(record, pod.gone_at) for pod in removed if pod.gone_at), default=0
-                ):
-                    moments[fault.name] = Moment(gone_ns, gone_ns)
+                gone_times_ns = [history_ns(record, pod.gone_at) for pod in removed if pod.gone_at]
+                if gone_ns := max(gone_times_ns, default=0):
+                    points[fault.name] = Moment(gone_ns, gone_ns)
                 elif fault.action == "kill":
                     killed_ns = max(onset_ns, history_ns(record, fault.injected_at))
-                    moments[fault.name] = Moment(killed_ns, killed_ns)
+                    points[fault.name] = Moment(killed_ns, killed_ns)
                 elif fault.healed_at:
-                    moments[fault.name] = Moment(history_ns(record, fault.healed_at), onset_ns)
-        return moments
+                    points[fault.name] = Moment(history_ns(record, fault.healed_at), onset_ns)
+        return points
 
     @cached_property
     def covered_losses(self) -> list[Covered]:
-        """The acknowledged writes that were certainly gone before later writes took their place."""
-        return [] if self.record.copies_may_lag else [each for each in self.kept.covered if each.conclusive]
+        """The acknowledged writes that were certainly lost, although later writes then replaced them."""
+        return [] if self.record.copies_may_lag else [loss for loss in self.kept.covered if loss.conclusive]
 
     @cached_property
     def dropped(self) -> list[Operation]:
-        """If writes are gone in the end: the others that never took effect, as the system can tell."""
+        """Further acknowledged writes that never took effect, as far as the system can tell.
+
+        Empty unless some writes are missing in the end.
+        """
         missing = {write.index for write in self.kept.gone}
         system = SYSTEMS.get(self.record.kinds_of_systems.get(self.record.under_load, ""))
         if system is None or not missing:
             return []
         return [
-            each for each in system.checks.dropped_on_arrival(self.operations) if each.index not in missing
+            write for write in system.checks.dropped_on_arrival(self.operations) if write.index not in missing
         ]
 
     @cached_property
     def gone(self) -> dict[int, Operation]:
-        """By index: the acknowledged writes that are gone, or were dropped on arrival."""
+        """The acknowledged writes that are missing in the end or were dropped on arrival, by index."""
         return {write.index: write for write in (*self.kept.gone, *self.dropped)}
 
     def require_well_formed(self) -> None:
@@ -152,9 +158,10 @@ class RecordedRun:
 
 
 def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> RecordedRun:
-    """Raises RecordError where the directory is not a run's.
+    """Reads a run's directory. Raises RecordError if it is not the directory of a run.
 
-    `long_history` is read in place of the file if that is long, so that the caller sees its events too.
+    If the history is long, `long_history` is read instead of the file, so that the caller sees its events
+    too.
     """
     record, events = read_record(directory), read_run_events(directory)
     record = _noting_truncation(_masked(record), history_bytes(directory), len(events))
@@ -171,7 +178,8 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
 
 
 def _masked(record: RunRecord) -> RunRecord:
-    """An earlier release stored the secrets, which a new report must not repeat.
+    """Returns the record with its secrets masked. An earlier release stored them, and a report must not show
+    them.
 
     The expectations stay as they are, since they name requests as the history has them.
     """
@@ -182,7 +190,10 @@ def _masked(record: RunRecord) -> RunRecord:
 
 
 def _noting_truncation(record: RunRecord, size: int, event_count: int) -> RunRecord:
-    """A file that was cut at the end of a line is well formed, but may lack what decides the verdict."""
+    """Returns the record with a reason added if the history or the events are shorter than recorded.
+
+    A file that was cut at the end of a line is well formed, but may lack what decides the verdict.
+    """
     if size < record.history_bytes:
         found = f"has only {size:,}" if size else "is missing or empty"
         reason = f"the run recorded {record.history_bytes:,} bytes of history, but {HISTORY_FILE} {found}"
@@ -194,7 +205,7 @@ def _noting_truncation(record: RunRecord, size: int, event_count: int) -> RunRec
 
 
 def _stored(path: Path, events: Iterable[Event] | None) -> StoredHistory:
-    """Counts the operations on their way to the disk, which saves loading all of them twice."""
+    """Returns the history as an on-disk table. Counts the operations meanwhile, which saves a second pass."""
     whole, over_time = Totals(), Activity()
 
     def count(batch: list[Operation]) -> None:
@@ -208,15 +219,15 @@ def _stored(path: Path, events: Iterable[Event] | None) -> StoredHistory:
 
 def _until_done(events: list[RunEvent]) -> list[RunEvent]:
     """Drops the events of the teardown, during which members hand leadership on."""
-    ends = [each for each in events if each.type == "PhaseChanged" and each.subject == "Done"]
+    ends = [event for event in events if event.type == "PhaseChanged" and event.subject == "Done"]
     if not ends:
         return events
     done_ns = wall_ns(ends[0].wall_time)
-    return [each for each in events if wall_ns(each.wall_time) <= done_ns]
+    return [event for event in events if wall_ns(event.wall_time) <= done_ns]
 
 
 def paired(history: list[Event]) -> list[Operation]:
-    """The clients' operations as far as the history is well formed, which is enough to draw them."""
+    """Returns the clients' operations up to the first malformed event, which is enough to draw them."""
     try:
         operations = pair_events(history)
     except HistoryError as error:

@@ -32,7 +32,7 @@ class Elections:
     """Who led the system under load, and when."""
 
     events: tuple[RunEvent, ...]
-    """Its `LeaderElected`, in order."""
+    """The system's `LeaderElected` events, in order."""
     several_leaders: bool
     """Whether the system has several leaders at a time, and has picked the elections that matter."""
 
@@ -40,8 +40,10 @@ class Elections:
         return [event for event in self.events if wall_ns(event.wall_time) >= wall_time_ns]
 
     def leader_before(self, wall_time_ns: int | None) -> str | None:
-        """Returns the last to be elected before this time; without a time, the last of all."""
-        elected = [e for e in self.events if wall_time_ns is None or wall_ns(e.wall_time) < wall_time_ns]
+        """Returns the last member to be elected before this wall time, or the last of all if it is None."""
+        elected = [
+            event for event in self.events if wall_time_ns is None or wall_ns(event.wall_time) < wall_time_ns
+        ]
         latest = max(elected, key=lambda event: (event.term or 0, wall_ns(event.wall_time)), default=None)
         return None if latest is None else latest.subject
 
@@ -52,7 +54,7 @@ class Elections:
 
 @dataclass(frozen=True)
 class Measurements:
-    """What every run has. Times are on the history's clock unless their description says otherwise."""
+    """The measurements that every run has. Times are on the history's clock unless stated otherwise."""
 
     run: RecordedRun
     faults: Sequence[FaultWindow]
@@ -62,7 +64,7 @@ class Measurements:
     baseline: Window
     """The last seconds in which the load ran undisturbed."""
     gap_ns: int | None
-    """From this time on the history may lack operations; None if it is whole."""
+    """The time from which the history may lack operations. None if it is complete."""
     lasting: Sequence[Operation]
     """The operations without the writes that helped nobody: lost ones, and those refused on purpose."""
     durability: DurabilityChecks
@@ -70,7 +72,7 @@ class Measurements:
     own_failover: tuple[float | None, str] | None
     """See `ReportSection.failover`: a system with several leaders measures their failovers itself."""
     accounts: Mapping[str, ReportSection]
-    """What each system says about the run, by the system's name."""
+    """Each system's section of the report, by the system's name."""
     numbers: Mapping[str, Sequence[Measurement]]
     """The systems' own measurements, by the names of their checks."""
 
@@ -80,7 +82,7 @@ class Measurements:
 
 
 def measure(run: RecordedRun) -> Measurements:
-    """Takes the measurements. `durability` computes its own when it is first asked."""
+    """Measures a run. The `durability` checks are computed only when they are first used."""
     record = run.record
     faults, changes = fault_windows(record), load_changes(run.history)
     useless_writes = [*run.kept.gone, *run.dropped, *deferred_writes(record, run.operations)]
@@ -103,7 +105,7 @@ def measure(run: RecordedRun) -> Measurements:
 
 
 def _elections(run: RecordedRun, account: ReportSection) -> Elections:
-    """Returns the elections of the system under load, also those of pods that their workload has replaced."""
+    """Returns the elections of the system under load, including those of pods that were later replaced."""
     if account.elections:
         return Elections(account.elections, several_leaders=True)
     record = run.record

@@ -27,7 +27,7 @@ class Measured:
 
     record: RunRecord
     operations: Sequence[Operation]
-    """Without acknowledged writes that are gone: they helped nobody."""
+    """The operations, without acknowledged writes that were lost: those helped nobody."""
     leaders: bool
     """Whether anybody was elected."""
     own_failover: tuple[float | None, str] | None = None
@@ -36,28 +36,29 @@ class Measured:
 
 
 class Timed(NamedTuple):
-    """Decides a check by a time that is measured of each fault; the longest counts."""
+    """Decides a check by a duration that is measured for each fault. The longest counts."""
 
     take: Callable[[Measured, FaultWindow], Measure]
     lasted: str
-    """The words before the time in a clause about it."""
+    """The text that precedes the duration in a sentence, such as "the longest outage lasted"."""
 
 
 def take_all(run: Measured, windows: Sequence[FaultWindow], steady: Window) -> dict[str, Measure]:
-    """Each measure by its name, or why there is none. `steady` is the stretch before the first fault."""
+    """Returns the longest value of each measure over the faults, by the measure's name.
+
+    `steady` is the time before the first fault. If its writes were too sparse, the results have only bounds.
+    """
     if not windows:
         return not_measurable("no fault was injected and healed while the load ran")
     sparse = availability.offered_enough(run.operations, steady)
-    taken = {
-        name: _longest(
-            [replace(check.by.take(run, fault), fault_ns=fault.window.start_ns) for fault in windows]
-        )
-        for name, check in MEASURES.items()
-    }
+    durations: dict[str, Measure] = {}
+    for name, check in MEASURES.items():
+        by_fault = [replace(check.by.take(run, fault), fault_ns=fault.window.start_ns) for fault in windows]
+        durations[name] = _longest(by_fault)
     if sparse is None:
-        return taken
+        return durations
     resolution_ms = availability.resolution_ms(run.operations, steady)
-    return {name: _as_range(measure, sparse, resolution_ms) for name, measure in taken.items()}
+    return {name: _as_range(measure, sparse, resolution_ms) for name, measure in durations.items()}
 
 
 def _as_range(measure: Measure, reason: str, resolution_ms: float | None) -> Measure:
@@ -79,21 +80,24 @@ def not_measurable(reason: str) -> dict[str, Measure]:
 
 
 def _failover(run: Measured, fault: FaultWindow) -> Measure:
-    """If no member was electable during the fault, the outage is not a failover."""
+    """Measures the failover during one fault.
+
+    An outage in which no member was electable is not a failover.
+    """
     if run.own_failover is not None:
         return Measure(*run.own_failover)
-    cut = next(record for record in run.record.faults if record.name == fault.name)
+    fault_record = next(record for record in run.record.faults if record.name == fault.name)
     if not run.leaders:
         return Measure(None, "nobody was elected leader in this run")
     if run.record.workload:
         return _failover_without_terms(run, fault.window)
-    reachability = reachability_during(cut, run.record)
-    system = reachability.members
+    reachability = reachability_during(fault_record, run.record)
+    members = reachability.members
     if (
-        system
-        and not cut.gaps
+        members
+        and not fault_record.gaps
         and reachability.by_majority
-        and not any(reachability.can_lead(member) for member in system)
+        and not any(reachability.can_lead(member) for member in members)
     ):
         who = "no member could talk to" if reachability.groups() is None else "no group had"
         lasted_ms = (fault.window.end_ns - fault.window.start_ns) / NS_PER_MS
@@ -104,15 +108,18 @@ def _failover(run: Measured, fault: FaultWindow) -> Measure:
 
 
 def _failover_without_terms(run: Measured, fault: Window) -> Measure:
-    """For the user's own client, whose writes do not say which leader took them: the longest gap between
-    writes that lasted, from the fault's start until the client named another leader."""
-    elected = sorted((each.time_ns, each.subject) for each in run.elections if each.time_ns is not None)
+    """Measures a failover for the user's own client, whose writes do not say which leader took them.
+
+    The result is the longest gap between lasting writes, from the fault's start until the client named
+    another leader.
+    """
+    elected = sorted((event.time_ns, event.subject) for event in run.elections if event.time_ns is not None)
     old = next((name for at_ns, name in reversed(elected) if at_ns < fault.start_ns), None)
     if old is None:
         return Measure(None, "no leader is known from before the fault")
-    faults_ns = [each.window.start_ns for each in fault_windows(run.record)]
+    faults_ns = [other.window.start_ns for other in fault_windows(run.record)]
     until_ns = min((at_ns for at_ns in faults_ns if at_ns >= fault.end_ns), default=math.inf)
-    later = (each for each in elected if fault.start_ns <= each[0] < until_ns and each[1] != old)
+    later = ((at_ns, name) for at_ns, name in elected if fault.start_ns <= at_ns < until_ns and name != old)
     at_ns, new = next(later, (0, None))
     gap = availability.longest_write_gap(run.operations, Window(fault.start_ns, at_ns + 1))
     if new is None or gap is None:
@@ -130,11 +137,12 @@ def _unavailability(run: Measured, fault: FaultWindow) -> Measure:
 
 
 def _longest(measures: Sequence[Measure]) -> Measure:
-    never = [each for each in measures if each.longer_than_ms is not None]
-    if never:
-        return max(never, key=lambda each: each.longer_than_ms or 0)
-    stated = [(each.ms, each) for each in measures if each.ms is not None]
-    return max(stated, key=lambda pair: pair[0])[1] if stated else measures[0]
+    """Returns the longest duration. One that never ended counts as longer than any that did."""
+    unfinished = [measure for measure in measures if measure.longer_than_ms is not None]
+    if unfinished:
+        return max(unfinished, key=lambda measure: measure.longer_than_ms or 0)
+    finished = [(measure.ms, measure) for measure in measures if measure.ms is not None]
+    return max(finished, key=lambda pair: pair[0])[1] if finished else measures[0]
 
 
 _DECLARED: Final[Sequence[Check[Timed]]] = (

@@ -1,4 +1,4 @@
-"""Doubts a power failure that could not have lost anything, and lists what each one dropped. Pure."""
+"""Finds power failures that could not have lost anything, and lists what each failure dropped. Pure."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -26,10 +26,10 @@ def unfollowed_writes(record: RunRecord, checks: Sequence[CheckRecord]) -> list[
     """Returns a reason for each fault that could follow no file of some pod, unless damage was shown."""
     if any(map(_shows_damage, checks)):
         return []
-    reasons = []
+    reasons: list[Reason] = []
     for fault in record.faults:
-        if missed := [each for each in fault.power_failures if each.followed_none]:
-            pods = _some([each.pod for each in missed])
+        if missed := [failure for failure in fault.power_failures if failure.followed_none]:
+            pods = _some([failure.pod for failure in missed])
             reasons.append(
                 doubts.WRITES_NOT_FOLLOWED.about(fault=fault.name, pods=pods, files=_files(missed))
             )
@@ -37,12 +37,17 @@ def unfollowed_writes(record: RunRecord, checks: Sequence[CheckRecord]) -> list[
 
 
 def _shows_damage(check: CheckRecord) -> bool:
-    """Errors and delays that the scenario expects come from the crash alone, and say nothing about data."""
+    """Returns whether the check found damage that may concern data.
+
+    Errors and delays that the scenario expects come from the crash alone, and say nothing about data.
+    """
     return check.damage is not None and (check.result == "fail" or check.check not in STEADY)
 
 
 def _files(failures: Sequence[PowerFailure]) -> str:
-    files = [f"{file.path} ({_why(file.reason)})" for each in failures for file in each.unfollowed]
+    files: list[str] = []
+    for failure in failures:
+        files += [f"{file.path} ({_why(file.reason)})" for file in failure.unfollowed]
     return _some(list(dict.fromkeys(files))) if files else "its files"
 
 
@@ -55,20 +60,25 @@ def _why(reason: str) -> str:
 
 
 def power_failure_tables(record: RunRecord) -> Iterator[TableRecord]:
-    """For each such fault: what each pod lost, and the files that were left alone."""
+    """Yields tables for each fault with a power failure: what each pod lost, and the files that were not
+    followed.
+    """
     faults = [fault for fault in record.faults if fault.power_failures]
     for fault in faults:
         under = f" under {fault.name}" if len(faults) > 1 else ""
         dropped = tuple(
-            (each.pod, f"{each.crashes:,}", f"{each.dropped_writes:,}", f"{each.dropped_bytes:,}")
-            for each in fault.power_failures
+            (failure.pod, f"{failure.crashes:,}", f"{failure.dropped_writes:,}", f"{failure.dropped_bytes:,}")
+            for failure in fault.power_failures
         )
         heads = ("pod", "crashes", "writes dropped", "bytes dropped")
         yield TableRecord(f"Unsynced writes{under}", heads, dropped, folded=len(dropped) > MAX_NAMED)
 
-        if files := tuple(row for each in fault.power_failures for row in _file_rows(each)):
+        files: list[tuple[str, str, str]] = []
+        for failure in fault.power_failures:
+            files += _file_rows(failure)
+        if files:
             title = f"Files whose writes the lab could not follow{under}"
-            yield TableRecord(title, ("pod", "file", "why"), files, folded=len(files) > MOST_UNFOLDED)
+            yield TableRecord(title, ("pod", "file", "why"), tuple(files), folded=len(files) > MOST_UNFOLDED)
 
 
 def _file_rows(failure: PowerFailure) -> Iterator[tuple[str, str, str]]:

@@ -1,4 +1,4 @@
-"""An expected anomaly that a changed setting kept from occurring is a result, not a failure."""
+"""Handles expected anomalies that a changed setting prevented. Those are a result, not a failure."""
 
 from collections.abc import Iterable
 
@@ -9,7 +9,7 @@ from faultlab_operator.judge.invariants import INVARIANTS
 
 
 def was_never_tested(found: CheckRecord) -> bool:
-    """Whether an invariant is unknown only because nothing happened that could have violated it."""
+    """Returns whether an invariant is unknown only because nothing happened that could have violated it."""
     check = INVARIANTS.get(found.check)
     # Members that are merely silent do not show that: it takes their history too.
     if check is None or not check.by.idle or check.by.again is None:

@@ -10,9 +10,10 @@ from faultlab_operator.systems import SYSTEMS
 
 
 def system_hit_by(fault: FaultRecord, record: RunRecord) -> str:
-    """The system with the most members among those that the fault touched."""
-    touched = {name for edge in fault.cut_edges for name in (edge.source, edge.target)}
-    touched |= {*fault.cut_off, *fault.onsets}
+    """Returns the system with the most members among the pods that the fault affected."""
+    touched = {*fault.cut_off, *fault.onsets}
+    for edge in fault.cut_edges:
+        touched.update((edge.source, edge.target))
     return max(record.members, key=lambda system: len(touched & set(record.members[system])), default="")
 
 
@@ -23,15 +24,17 @@ def leader_title(record: RunRecord, name: str) -> str:
 
 
 def decides_by_majority(record: RunRecord, name: str) -> bool:
-    """See `Topology.decides_by_majority`."""
+    """Returns whether the named system decides by majority. See `Topology.decides_by_majority`."""
     system = SYSTEMS.get(record.kinds_of_systems.get(name, ""))
     return system is None or system.topology.decides_by_majority
 
 
 def _created_after(fault: FaultRecord, record: RunRecord) -> set[str]:
-    """The names of successors that no pod had when this fault began."""
+    """Returns the names of the successor pods that were first seen after this fault began, and were not
+    removed.
+    """
     later: set[str] = set()
-    for replacement in (each.replacement for each in record.faults if each.replacement):
+    for replacement in (other.replacement for other in record.faults if other.replacement):
         for pod in replacement.successors:
             if fault.onset and wall_ns(pod.seen_at) > wall_ns(fault.onset):
                 later.add(pod.name)
@@ -42,16 +45,20 @@ def _created_after(fault: FaultRecord, record: RunRecord) -> set[str]:
 def reachability_during(
     fault: FaultRecord, record: RunRecord, others: Sequence[FaultRecord] = ()
 ) -> Reachability:
-    """Returns the reachability in the system that the fault touched, with the cuts of `others` that are
-    active at the same time."""
+    """Returns which members could reach each other in the system that the fault affected.
+
+    `others` are the faults that were active at the same time. Their cuts are included.
+    """
     name = system_hit_by(fault, record)
-    cut = [edge for each in (fault, *others) for edge in each.cut_edges]
-    ends = {end for edge in cut for end in (edge.source, edge.target)}
+    cut = list(fault.cut_edges)
+    for other in others:
+        cut += other.cut_edges
+    ends = {edge.source for edge in cut} | {edge.target for edge in cut}
     later = _created_after(fault, record) if cut else set()
     # A member that left later in the run was still on one side of the partition.
     members = (
-        *(each for each in record.members.get(name, ()) if each in ends or each not in later),
-        *(each for each in record.passing.get(name, ()) if each in ends),
+        *(member for member in record.members.get(name, ()) if member in ends or member not in later),
+        *(member for member in record.passing.get(name, ()) if member in ends),
     )
     system = SYSTEMS.get(record.kinds_of_systems.get(name, ""))
     voters = None if system is None else system.topology.voters(members, record.settings_of(name))

@@ -1,5 +1,7 @@
-"""Reads the verdicts of earlier releases, whose records say only in their names and messages what they are
-about. No other module takes those apart."""
+"""Upgrades the verdicts of earlier releases.
+
+Their records say only in their names and messages what they are about. No other module parses those.
+"""
 
 import re
 from typing import Final
@@ -23,7 +25,10 @@ _NOT_EXERCISED: Final = (
 
 
 def upgraded(verdict: VerdictDocument) -> VerdictDocument:
-    """Fills in the fields that the records of an earlier release lack. Others are returned as they are."""
+    """Fills in the fields that the records of an earlier release lack.
+
+    Returns a current verdict unchanged.
+    """
     if all(record.check for record in verdict.checks):
         return verdict
     return msgspec.structs.replace(verdict, checks=tuple(map(_upgraded, verdict.checks)))
@@ -44,7 +49,7 @@ def _upgraded(record: CheckRecord) -> CheckRecord:
         check=check,
         anomaly=anomaly,
         part=name["part"],
-        # A record about several parts has a clause for each different answer.
+        # A record about several components has a clause for each different result.
         exercised=not all(clause.endswith(_NOT_EXERCISED) for clause in record.message.split("; ")),
         prevented_by=prevented["settings"] if prevented else None,
         damage=Damage(1, "count", declaration(check).violated) if violated else None,

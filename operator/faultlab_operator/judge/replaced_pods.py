@@ -31,19 +31,25 @@ BROKEN: Final = frozenset(
 
 
 def never_recovered(record: RunRecord, fault: FaultRecord) -> bool:
-    """Whether pods that the fault replaced lacked Ready successors when its time was over. Its heal is then
-    unverified through the system's doing."""
+    """Returns whether pods that the fault replaced lacked Ready successors when the fault's time was over.
+
+    In that case the system, not the lab, is why the heal was not verified.
+    """
     is_dated = fault.onset and fault.healed_at and record.load_started_at
     return bool(is_dated and fault.replacement and fault.replacement.unready)
 
 
 def unrecovered(record: RunRecord) -> list[FaultRecord]:
-    """The faults whose successors had all their time, and did not become Ready."""
+    """Returns the faults whose successor pods were given their full time, and did not become Ready."""
     return [fault for fault in record.faults if never_recovered(record, fault)]
 
 
 def check_successors(name: str, record: RunRecord, starvation: Starvation) -> CheckRecord | None:
-    """The result of `recovered` if a successor never became Ready, however well the other pods served."""
+    """Returns the result of `recovered` if a successor never became Ready, however well the other pods
+    served.
+
+    Returns None if all became Ready. A `fail` takes precedence over an `unknown`.
+    """
     results = [_unready(name, record, fault, starvation) for fault in unrecovered(record)]
     return min(results, key=lambda result: result.result != "fail", default=None)
 
@@ -68,17 +74,19 @@ def _unready(name: str, record: RunRecord, fault: FaultRecord, starvation: Starv
 
 
 def describe_unready(unready: Sequence[UnreadyWorkload]) -> str:
-    """`the successor web-x did not become Ready (CrashLoopBackOff)`."""
-    clauses = []
-    for each in unready[:MOST_DESCRIBED]:
-        what = f"the successor {each.pod} did not become Ready"
-        what = what if each.pod else f"the workload {each.workload} did not replace its pods"
-        clauses.append(f"{what} ({each.reason})" if each.reason else what)
+    """Returns a clause such as `the successor web-x did not become Ready (CrashLoopBackOff)`."""
+    clauses: list[str] = []
+    for workload in unready[:MOST_DESCRIBED]:
+        if workload.pod:
+            clause = f"the successor {workload.pod} did not become Ready"
+        else:
+            clause = f"the workload {workload.workload} did not replace its pods"
+        clauses.append(f"{clause} ({workload.reason})" if workload.reason else clause)
     return ", and ".join(clauses) + (", among others" if len(unready) > MOST_DESCRIBED else "")
 
 
 def replacement_tables(record: RunRecord) -> Iterator[TableRecord]:
-    """For each such fault: which pods went, which followed, and when."""
+    """Yields a table for each fault that replaced pods: which pods were removed, which followed, and when."""
     for fault in record.faults if record.load_started_at else ():
         if fault.replacement is not None and (rows := tuple(_rows(record, fault.replacement))):
             title = "Pods" if len(record.faults) == 1 else f"Pods under {fault.name}"
@@ -87,17 +95,25 @@ def replacement_tables(record: RunRecord) -> Iterator[TableRecord]:
 
 
 def _rows(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str, ...]]:
-    def at(wall_time: str) -> str:
+    def format_at(wall_time: str) -> str:
         return seconds(history_ns(record, wall_time))
 
     workloads = record.workloads | {pod.name: pod.workload for pod in replacement.removed}
-    for each in replacement.refused:
-        protected = f"protected by the budget {each.budget}"
-        yield each.name, workloads.get(each.name, ""), "eviction refused", at(each.refused_at), protected
+    for refusal in replacement.refused:
+        protected = f"protected by the budget {refusal.budget}"
+        yield (
+            refusal.name,
+            workloads.get(refusal.name, ""),
+            "eviction refused",
+            format_at(refusal.refused_at),
+            protected,
+        )
     for old in sorted(replacement.removed, key=lambda pod: pod.removed_at):
-        gone = f"gone at {at(old.gone_at)}" if old.gone_at else "still terminating"
-        yield old.name, old.workload, "began to terminate", at(old.removed_at), gone
-    reasons = {each.pod: f": {each.reason}" for each in replacement.unready if each.reason}
+        gone = f"gone at {format_at(old.gone_at)}" if old.gone_at else "still terminating"
+        yield old.name, old.workload, "began to terminate", format_at(old.removed_at), gone
+    reasons = {workload.pod: f": {workload.reason}" for workload in replacement.unready if workload.reason}
     for new in sorted(replacement.successors, key=lambda pod: pod.seen_at):
-        ready = f"Ready at {at(new.ready_at)}" if new.ready_at else f"not Ready{reasons.get(new.name, '')}"
-        yield new.name, new.workload, "was created", at(new.seen_at), ready
+        ready = (
+            f"Ready at {format_at(new.ready_at)}" if new.ready_at else f"not Ready{reasons.get(new.name, '')}"
+        )
+        yield new.name, new.workload, "was created", format_at(new.seen_at), ready

@@ -11,17 +11,17 @@ NO_CAPACITY: Final = "BUSY"
 
 
 def share_served(operations: Sequence[Operation], missed: int = 0) -> float | None:
-    """The part of what was offered that was answered; None where nothing was refused for want of capacity.
+    """Returns the share of the offered operations that were served, or None if none was refused for overload.
 
-    `missed`: operations that were due and never began. What is read after the last write is no load: it is
-    asked for until it is answered.
+    `missed` is the number of operations that were due but never began. Reads after the last write are not
+    part of the load, because they are retried until they succeed.
     """
-    whole = totals(operations)
-    if not any(code.startswith(NO_CAPACITY) for code in whole.error_codes):
+    run_totals = totals(operations)
+    if not any(code.startswith(NO_CAPACITY) for code in run_totals.error_codes):
         return None
     offered, answered, refused = missed, 0, 0
     for operation in operations:
-        if whole.last_write_ns is None or operation.start <= whole.last_write_ns:
+        if run_totals.last_write_ns is None or operation.start <= run_totals.last_write_ns:
             offered += 1
             answered += operation.outcome == "ok" or operation.error == UNEQUAL
             refused += (operation.error or "").startswith(NO_CAPACITY)

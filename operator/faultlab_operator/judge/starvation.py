@@ -26,7 +26,10 @@ MIN_OUTSIDE_RISE_CORES: Final = 0.5
 HIGH_PRESSURE: Final = 0.3
 """At this CPU pressure a machine can count as busy without a rise, because it was busy from the start."""
 MAX_BUSY_SHARE: Final = 0.25
-"""A figure over a period that was busy for more of its time is not the system's own."""
+"""The largest share of a period that may be busy.
+
+Beyond it, a figure over the period is not the system's own.
+"""
 MAX_SCHEDULING_STEPS: Final = 100
 """How often one request or failover may wait for a CPU: about five exchanges of twenty timeslices each."""
 MAX_SLOWDOWN: Final = 10
@@ -34,7 +37,7 @@ MAX_SLOWDOWN: Final = 10
 DEFAULT_SCHEDULING_DELAY_MS: Final = 10.0
 """Assumed on a busy machine without `schedstat` readings."""
 SAMPLING_MARGIN_NS: Final = 3 * NS_PER_S
-"""The first and last readings also stand for this much time, since sampling starts late and ends early."""
+"""How far the first and last readings are extended, since sampling starts late and ends early."""
 
 
 class _Interval(NamedTuple):
@@ -96,11 +99,11 @@ class Starvation:
         A lack of CPU does not stretch a timer or a hang. It delays only the steps of real work, so the result
         does not grow with the window. `usual_ns` is how long that work normally takes.
         """
-        steps_ms = []
+        steps_ms: list[float] = []
         for busy in self._busy:
-            if parts := list(_overlap(busy, [window])):
-                weighted_ms = sum(ns * interval.scheduling_delay_ms for ns, interval in parts)
-                steps_ms.append(weighted_ms / sum(ns for ns, _ in parts))
+            if overlaps := list(_overlap(busy, [window])):
+                weighted_ms = sum(ns * interval.scheduling_delay_ms for ns, interval in overlaps)
+                steps_ms.append(weighted_ms / sum(ns for ns, _ in overlaps))
         limit_ns = MAX_SCHEDULING_STEPS * max(steps_ms, default=0) * NS_PER_MS + MAX_SLOWDOWN * usual_ns
         return min(self.lost_ns(window), round(limit_ns) + self._stalled_ns([window]))
 
@@ -126,7 +129,10 @@ class Starvation:
         return PeriodCpu(name, pressure, own, outside, self.busy_ns(windows) / NS_PER_S)
 
     def describe(self, windows: Sequence[Window], when: str) -> str:
-        """Returns a clause that names the machine, with advice. `when` is such as "after the fault"."""
+        """Returns a clause that blames the machine, with advice.
+
+        `when` is a phrase such as "after the fault".
+        """
         busy_ns, stalled_ns = self.busy_ns(windows), self._stalled_ns(windows)
         text = f"processes outside the run kept the machine busy for {duration(busy_ns)} {when}"
         if stalled_ns > busy_ns:
@@ -141,7 +147,10 @@ class Starvation:
         return replace(check, result="unknown", message=message, damage=None, busy_machine=True)
 
     def _stalled_ns(self, windows: Sequence[Window]) -> int:
-        return sum(stall.overlap_ns(window) for stall in self._load_stalls for window in windows)
+        total_ns = 0
+        for stall in self._load_stalls:
+            total_ns += sum(stall.overlap_ns(window) for window in windows)
+        return total_ns
 
 
 def busy_machine_doubts(checks: Sequence[CheckRecord]) -> list[Reason]:
@@ -197,8 +206,10 @@ def _overlap(intervals: Sequence[_Interval], windows: Iterable[Window]) -> Itera
 
 def _sum_waits_ns(intervals: Sequence[_Interval], window: Window) -> int:
     """Returns the longest possible wait in the window: all waiting of an interval may have fallen into it."""
-    parts = _overlap(intervals, [window])
-    return sum(min(ns, round(interval.waiting_share * interval.window.length_ns)) for ns, interval in parts)
+    overlaps = _overlap(intervals, [window])
+    return sum(
+        min(ns, round(interval.waiting_share * interval.window.length_ns)) for ns, interval in overlaps
+    )
 
 
 def _average(intervals: Sequence[_Interval], windows: Sequence[Window]) -> tuple[float, float, float] | None:

@@ -18,7 +18,7 @@ OUT_OF_MEMORY: Final = "OOMKilled"
 
 
 def was_stopped(restart: Restart) -> bool:
-    """Returns whether the container ended as one does that the kubelet stops."""
+    """Returns whether the container's exit looks as if the kubelet stopped it."""
     return restart.exit_code in (0, 137, 143) and restart.reason != OUT_OF_MEMORY
 
 
@@ -33,7 +33,7 @@ def drop_starved_probes(record: RunRecord, starvation: Starvation) -> RunRecord:
         return starvation.pod_delay_ns([pod], window) >= MIN_PROBE_DELAY_NS
 
     if record.restarts is not None:
-        restarts = []
+        restarts: list[Restart] = []
         for restart in record.restarts.restarts:
             failed_probe = restart.has_liveness_probe and was_stopped(restart)
             if not (failed_probe and was_starved(restart.pod, restart.time_ns)):

@@ -1,4 +1,4 @@
-"""Doubts a run whose faults met no traffic. Pure."""
+"""Finds the doubts about faults that affected no traffic. Pure."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -22,27 +22,36 @@ MOST_NOTES: Final = 2
 
 
 def is_measured(record: RunRecord, fault: str) -> bool:
-    """Whether the run knows which traffic this fault met. Those of earlier releases do not."""
-    return any(each.fault == fault and each.met != "unmeasured" for each in record.traffic)
+    """Returns whether the run measured which traffic this fault affected.
+
+    Runs of earlier releases did not.
+    """
+    return any(traffic.fault == fault and traffic.met != "unmeasured" for traffic in record.traffic)
 
 
 def idle_target_doubts(record: RunRecord, steady: SteadyState) -> list[Reason]:
-    """Returns a reason for each entry of the timeline that met nothing. Rounds and a nemesis choose their
-    targets at random, so one of their faults that met traffic is enough."""
+    """Returns a reason for each entry of the timeline whose faults affected no work.
+
+    Repeated faults and a nemesis choose their targets at random, so it is enough that one of them affected
+    work.
+    """
     unmatched = {fault.name for fault in record.faults if fault.matched_traffic is False}
     unmatched |= {fault.name for fault in record.faults if affected_nothing(fault)}
-    idle = [
-        rounds[0]
-        for rounds in _by_entry(record)
-        if all(each.met in ("nothing", "startUp") for each in rounds)
-    ]
-    # Another doubt says that a fault matched no packet or request at all.
-    idle = [each for each in idle if each.fault not in unmatched]
-    return [_reason(each) for each in idle if not _chatter_mattered(each, steady)]
+    reasons: list[Reason] = []
+    for rounds in _by_entry(record):
+        was_idle = all(traffic.met in ("nothing", "startUp") for traffic in rounds)
+        first = rounds[0]
+        # Another doubt says that a fault matched no packet or request at all.
+        if was_idle and first.fault not in unmatched and not _chatter_mattered(first, steady):
+            reasons.append(_reason(first))
+    return reasons
 
 
 def _chatter_mattered(traffic: FaultTraffic, steady: SteadyState) -> bool:
-    """Whether requests failed under the fault all the same, as they do if a health check decides on them."""
+    """Returns whether requests failed during a fault that affected only background traffic.
+
+    That happens if a health check decides whether they succeed.
+    """
     windows = [fault.window for fault in steady.timeline.faults if fault.name == traffic.fault]
     if not windows or not _has_chatter([pod for pod in traffic.pods if pod.is_target]):
         return False
@@ -54,29 +63,31 @@ def _chatter_mattered(traffic: FaultTraffic, steady: SteadyState) -> bool:
 
 
 def traffic_notes(record: RunRecord) -> list[str]:
-    """Returns sentences about the faults of which it is not known whether they met any work."""
-    notes = []
+    """Returns sentences about the faults for which it is unknown whether they affected any work."""
+    notes: list[str] = []
     for rounds in _by_entry(record):
-        if any(each.met == "work" for each in rounds):
+        if any(traffic.met == "work" for traffic in rounds):
             continue
-        for each in rounds:
-            if each.met == "unclear":
+        for traffic in rounds:
+            if traffic.met == "unclear":
                 notes.append(
-                    f"{each.fault} met only messages that may have been keep-alives or polls, and not work: "
-                    "see the table of traffic."
+                    f"{traffic.fault} met only messages that may have been keep-alives or polls, and not "
+                    "work: see the table of traffic."
                 )
-            elif each.problem:
-                notes.append(f"The traffic that {each.fault} met could not be measured: {each.problem}.")
+            elif traffic.problem:
+                notes.append(
+                    f"The traffic that {traffic.fault} met could not be measured: {traffic.problem}."
+                )
     return notes[:MOST_NOTES]
 
 
 def _by_entry(record: RunRecord) -> list[list[FaultTraffic]]:
-    """Leaves out the entries whose targets are idle on purpose."""
+    """Groups the faults' traffic by timeline entry, except entries whose targets are idle on purpose."""
     idle = {index for index, entry in enumerate(record.scenario_spec.timeline) if entry.idle_target}
     by_entry: dict[int | None, list[FaultTraffic]] = {}
-    for each in record.traffic:
-        if each.entry not in idle:
-            by_entry.setdefault(each.entry, []).append(each)
+    for traffic in record.traffic:
+        if traffic.entry not in idle:
+            by_entry.setdefault(traffic.entry, []).append(traffic)
     return list(by_entry.values())
 
 
@@ -92,14 +103,16 @@ def _idle_pods(traffic: FaultTraffic) -> Reason:
     replicas = [pod for pod in traffic.pods if pod.group in groups and pod.share]
     if replicas:
         busiest = sorted(replicas, key=lambda pod: pod.share or 0, reverse=True)
-        went = _some([f"{pod.pod} ({percent(pod.share or 0)})" for pod in busiest])
+        busy_pods = _some([f"{pod.pod} ({percent(pod.share or 0)})" for pod in busiest])
         change = "Write `mode: busiest` in the target, or give the load more connections"
     else:
-        went = _pods_with_work(traffic)
+        busy_pods = _pods_with_work(traffic)
         change = "Send requests that need the target, or choose another one"
     carried = "only keep-alives or scrapes" if _has_chatter(targets) else "no traffic"
     pods = names(few([pod.pod for pod in targets]))
-    return doubts.IDLE_TARGET.about(fault=traffic.fault, pods=pods, carried=carried, went=went, change=change)
+    return doubts.IDLE_TARGET.about(
+        fault=traffic.fault, pods=pods, carried=carried, went=busy_pods, change=change
+    )
 
 
 def _idle_links(traffic: FaultTraffic) -> Reason:
@@ -107,7 +120,7 @@ def _idle_links(traffic: FaultTraffic) -> Reason:
 
 
 def _pods_with_work(traffic: FaultTraffic) -> str:
-    """The busiest first."""
+    """Lists the pods that had work in a phrase, the busiest first."""
     work = Counter({pod.pod: pod.work_before + pod.work_during for pod in traffic.pods})
     return _some([name for name, count in work.most_common() if count]) or "none of the system's pods"
 

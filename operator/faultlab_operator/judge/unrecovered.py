@@ -40,7 +40,7 @@ def find_recovery_doubts(record: RunRecord) -> list[Reason]:
 
 def describe_excused_members(record: RunRecord) -> list[str]:
     """Returns a note on the members that the run did not wait for, unless their pods already have one."""
-    named = set(select_required(record.not_serving, record.scenario_spec.expect, record.corrupted))
-    named.update(container.pod for container in record.unready)
-    excused = {member: problem for member, problem in record.not_serving.items() if member not in named}
+    mentioned = set(select_required(record.not_serving, record.scenario_spec.expect, record.corrupted))
+    mentioned.update(container.pod for container in record.unready)
+    excused = {member: problem for member, problem in record.not_serving.items() if member not in mentioned}
     return [f"The run ended without waiting for {describe_members(excused)}."] if excused else []

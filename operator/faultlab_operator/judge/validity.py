@@ -22,7 +22,7 @@ from faultlab_operator.runs.record import RunRecord, describe_refused_fault
 
 
 def invalidity_reasons(measured: Measurements, subject: Subject) -> list[Reason]:
-    """Returns the reasons for which any run may not count, in order of occurrence."""
+    """Returns the reasons why the run is invalid that apply to any kind of system, in order of occurrence."""
     record = measured.record
     reasons = _seen_by_the_operator(measured)
     if failed_to_start(record):
@@ -33,7 +33,7 @@ def invalidity_reasons(measured: Measurements, subject: Subject) -> list[Reason]
         reasons.append(doubts.NO_OPERATIONS.about())
     elif not record.history_complete:
         reasons.append(doubts.HISTORY_INCOMPLETE.about())
-    refusals = []
+    refusals: list[Reason] = []
     for fault in record.faults:
         refusal = describe_refused_fault(fault.name, fault.message)
         if fault.injected_at is None and refusal in record.reasons:
@@ -49,14 +49,14 @@ def invalidity_reasons(measured: Measurements, subject: Subject) -> list[Reason]
         reasons += subject.load_shortfalls()
         if not refusals:  # A refusal ends the timeline.
             reasons += _faults_never_started(measured)
-    # The operator and the history may both tell of a change of the load.
+    # The operator and the history may both report a change of the load.
     distinct = {reason.text: reason for reason in reasons}
     # A refusal is two doubts with one text: it also interrupts the run, which audits have to know.
     return [*distinct.values(), *refusals]
 
 
 def _seen_by_the_operator(measured: Measurements) -> list[Reason]:
-    reasons = []
+    reasons: list[Reason] = []
     for message in measured.record.reasons:
         doubt = doubts.ABORTED if message == measured.record.aborted else doubts.INTERRUPTED
         reasons.append(doubt.about(message=message))
@@ -77,7 +77,10 @@ def _faults_never_started(measured: Measurements) -> list[Reason]:
 
 
 def failed_to_start(record: RunRecord) -> bool:
-    """Whether the run was aborted before its timeline began. Everything else it lacks follows from that."""
+    """Returns whether the run was aborted before its timeline began.
+
+    Everything else it lacks follows from that.
+    """
     return bool(record.reasons) and _phase(record.phases, "Fault") is None
 
 
@@ -88,47 +91,48 @@ def _how_to_retry(record: RunRecord) -> Reason:
 
 
 def load_stood_still(measured: Measurements) -> list[Reason]:
-    """Returns the reasons if the load's own process stood still: requests only seem to hang meanwhile."""
+    """Returns the reasons if the load's own process stalled, in which case requests only seem to hang."""
     record, operations = measured.record, measured.run.operations
     if not operations or record.load_started_at is None:
         return []
     ends = [history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"]
     judged = Window(operations[0].start + NS_PER_S, min(ends, default=operations[-1].start))
-    stalls = [each for each in measured.load_changes if each.lasted_ns >= NS_PER_S]
-    return explain_stalls([each for each in stalls if judged.holds(each.time_ns)])
+    stalls = [change for change in measured.load_changes if change.lasted_ns >= NS_PER_S]
+    return explain_stalls([stall for stall in stalls if judged.holds(stall.time_ns)])
 
 
 def warm_up_shortfalls(measured: Measurements) -> list[Reason]:
     """Returns a reason if the load never warmed up, or stayed below the scenario's minimum rate."""
     record, operations = measured.record, measured.run.operations
-    wanted = record.scenario_spec.warm_up
-    minimum = wanted.minimum_operations_per_second
+    warm_up = record.scenario_spec.warm_up
+    minimum = warm_up.minimum_operations_per_second
     phase = _phase(record.phases, "WarmUp")
     if phase is None or phase.ended_at is None or record.load_started_at is None:
         return [doubts.NO_WARM_UP.about()]
     if not minimum:
         return []
     end = history_ns(record, phase.ended_at)
-    length = int(Duration(wanted.duration).ms * NS_PER_MS)
+    length = int(Duration(warm_up.duration).ms * NS_PER_MS)
     window = Window(max(0, end - length), end)
-    done = sum(
+    succeeded = sum(
         1
         for op in around(operations, window.start_ns, window.end_ns)
         if op.outcome == "ok" and op.completed is not None and window.holds(op.completed)
     )
-    rate = done / window.seconds if window.end_ns > window.start_ns else 0.0
+    rate = succeeded / window.seconds if window.end_ns > window.start_ns else 0.0
     if rate >= minimum:
         return []
     return [doubts.SLOW_WARM_UP.about(rate=rate, minimum=minimum)]
 
 
 def _unproven(record: RunRecord, fault: FaultRecord) -> list[Reason]:
+    """Returns a reason if the fault was not injected, had no measured effect, or was not seen to heal."""
     because = f": {fault.message}" if fault.message else ""
     if fault.injected_at is None:
         return [doubts.NOT_INJECTED.about(fault=fault.name, because=because)]
     if not record.aborted and (reason := affected_nothing(fault)):
         return [reason]
-    # Outside hosts are not probed, and `_touched_nothing` says why there is no proof.
+    # Outside hosts are not probed, and `_find_no_packet_doubts` says why there is no proof.
     if fault.observed_at is None and not (fault.external_networks and fault.matched_traffic is False):
         return [doubts.NO_EFFECT.about(fault=fault.name, because=because)]
     if fault.healed_at is None or fault.heal_verified_at is None:
@@ -137,7 +141,11 @@ def _unproven(record: RunRecord, fault: FaultRecord) -> list[Reason]:
 
 
 def _touched_nothing(record: RunRecord, fault: FaultRecord) -> list[Reason]:
-    """A nemesis draws links at random, idle ones too; an abort may end a fault before its first packet."""
+    """Returns a reason if a network fault matched no packet.
+
+    Runs with a nemesis are exempt, because it also draws idle links. So are aborted runs, because an abort
+    may end a fault before its first packet.
+    """
     if fault.matched_traffic is not False or record.scenario_spec.nemesis or record.aborted:
         return []
     advice = "choose links that the load's requests use, or a load that uses these"
@@ -156,9 +164,9 @@ def _touched_nothing(record: RunRecord, fault: FaultRecord) -> list[Reason]:
 
 
 def _wrong_container(record: RunRecord, fault: FaultRecord, operations: Sequence[Operation]) -> list[Reason]:
-    """Names the members that went on serving while the container that the lab chose was down.
+    """Returns a reason for each member that kept serving while the container that the lab chose was down.
 
-    The fault's own proof asks them too, but on a busy machine it can take a slow answer for none.
+    The fault's own probe checks this too, but on a busy machine it can mistake a slow response for none.
     """
     stays_down = fault.action == "pause" or (fault.action == "kill" and fault.kept_down)
     lifted = bool(fault.gaps) or (fault.spec.get("target") or {}).get("follow")
@@ -167,9 +175,9 @@ def _wrong_container(record: RunRecord, fault: FaultRecord, operations: Sequence
     if not (fault.injected_at and fault.observed_at and fault.healed_at):
         return []
     injected_ns = history_ns(record, fault.injected_at)
-    lasts = Duration(fault.spec.get("restartAfter") or fault.spec["duration"])
-    end_ns = min(history_ns(record, fault.healed_at), injected_ns + int(lasts.ms * NS_PER_MS))
-    reasons = []
+    down_duration = Duration(fault.spec.get("restartAfter") or fault.spec["duration"])
+    end_ns = min(history_ns(record, fault.healed_at), injected_ns + int(down_duration.ms * NS_PER_MS))
+    reasons: list[Reason] = []
     for pod in sorted(fault.spared_containers.keys() & fault.onsets.keys()):
         down = Window(max(injected_ns, history_ns(record, fault.onsets[pod])), end_ns)
         if _served_throughout(operations, pod, down):
@@ -186,19 +194,23 @@ def _wrong_container(record: RunRecord, fault: FaultRecord, operations: Sequence
 
 
 def _served_throughout(operations: Sequence[Operation], member: str, window: Window) -> bool:
-    """Whether the member completed operations within each of the window's two middle quarters. The outer ones
-    are left to requests in flight, and to the offset between the clocks of load and operator."""
+    """Returns whether the member completed operations within each of the window's two middle quarters.
+
+    The outer quarters allow for requests in flight, and for the offset between the load's and the operator's
+    clocks.
+    """
+    if window.seconds < 1:
+        return False
     quarter_ns = (window.end_ns - window.start_ns) // 4
-    middle = [
-        Window(window.start_ns + n * quarter_ns, window.start_ns + (n + 1) * quarter_ns) for n in (1, 2)
-    ]
-    return window.seconds >= 1 and all(
-        any(
-            op.outcome == "ok" and (op.last_member or op.member) == member and part.holds(op.end or 0)
-            for op in invoked_within(operations, part)
+    for index in (1, 2):
+        quarter = Window(window.start_ns + index * quarter_ns, window.start_ns + (index + 1) * quarter_ns)
+        has_served = any(
+            op.outcome == "ok" and (op.last_member or op.member) == member and quarter.holds(op.end or 0)
+            for op in invoked_within(operations, quarter)
         )
-        for part in middle
-    )
+        if not has_served:
+            return False
+    return True
 
 
 def _phase(phases: Sequence[PhaseRecord], name: str) -> PhaseRecord | None:

@@ -15,9 +15,10 @@ from faultlab_operator.judge.subjects import subject_of
 
 
 def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocument:
-    """Judges a run and returns its verdict document. `deadline` is of `time.monotonic()`, for the checks.
+    """Judges a run and returns its verdict document.
 
-    Raises SpecError for an expectation that is not known.
+    `deadline` is the value of `time.monotonic()` by which the checks must end. Raises SpecError for an
+    unknown expectation.
     """
     measured = measure(run)
     subject = subject_of(measured)

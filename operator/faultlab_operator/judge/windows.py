@@ -27,16 +27,19 @@ class FaultWindow:
 
 
 def history_ns(record: RunRecord, wall_time: str) -> int:
-    """A wall time on the history's clock; the load must have started."""
+    """Converts a wall time to the history's clock. The load must have started."""
     assert record.load_started_at is not None
     return wall_ns(wall_time) - wall_ns(record.load_started_at)
 
 
 def fault_windows(record: RunRecord) -> list[FaultWindow]:
-    """The faults that were injected and healed; without a load there is no clock to place them on."""
+    """Returns the windows of the faults that were injected and healed, ordered by start.
+
+    Returns an empty list if no load ran, because then the history has no clock.
+    """
     if record.load_started_at is None:
         return []
-    windows = []
+    windows: list[FaultWindow] = []
     for fault in record.faults:
         if fault.onset is not None and fault.healed_at is not None:
             start, end = history_ns(record, fault.onset), history_ns(record, fault.healed_at)
@@ -45,7 +48,7 @@ def fault_windows(record: RunRecord) -> list[FaultWindow]:
 
 
 def deferred_writes(record: RunRecord, operations: Sequence[Operation]) -> list[Operation]:
-    """The writes that a system refused on purpose until the first fault. They are no outage."""
+    """Returns the writes that a system refused on purpose until the first fault. They are not an outage."""
     onsets = [fault.onset for fault in record.faults if fault.onset]
     if not (onsets and record.load_started_at and record.load_profile.defers_writes):
         return []
@@ -69,7 +72,7 @@ def load_end(changes: Iterable[LoadChange]) -> LoadChange | None:
 
 
 def first_system_change_ns(record: RunRecord) -> int | None:
-    """When the first of the scenario's `changes` was due; None if the run did not get to one."""
+    """Returns when the first of the scenario's `changes` was due, or None if the run did not get that far."""
     delays_ms = [Duration(change.at).ms for change in record.scenario_spec.changes]
     timeline = next((phase for phase in record.phases if phase.name == "Fault"), None)
     if not delays_ms or timeline is None or record.load_started_at is None:
@@ -83,15 +86,17 @@ def steady_window(
     changes: Sequence[LoadChange] = (),
     system_changed_ns: int | None = None,
 ) -> Window:
-    """The last seconds in which the load ran undisturbed, at its last rate: those before the first fault or
-    change of a system. What is read after the last write is no load."""
+    """Returns the last seconds in which the load ran undisturbed at its final rate.
+
+    They end at the first fault or change of a system. Reads after the last write do not count as load.
+    """
     if not operations:
         return Window(0, 0)
-    last = next((each for each in reversed(operations) if each.is_write), operations[-1])
+    last = next((operation for operation in reversed(operations) if operation.is_write), operations[-1])
     end = windows[0].window.start_ns if windows else last.start
     if system_changed_ns is not None:
         end = min(end, system_changed_ns)
     settled = [change.time_ns + NS_PER_S for change in changes if change.by == "lab"]
     # If the load was lowered at the last moment, only the seconds before that are available.
-    start = max([operations[0].start, *(moment for moment in settled if moment <= end - NS_PER_S)])
+    start = max([operations[0].start, *(time_ns for time_ns in settled if time_ns <= end - NS_PER_S)])
     return Window(max(start, end - STEADY_NS), end)

@@ -1,1 +1,4 @@
-"""Tells work from chatter in the traffic of pods, and says which of them a fault met. Pure."""
+"""Separates work from background traffic in pods' traffic, and finds which of them a fault affected.
+
+No I/O.
+"""

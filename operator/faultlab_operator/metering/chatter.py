@@ -1,8 +1,8 @@
-"""Tells work from chatter, for the messages of one shape between two pods. Pure.
+"""Separates work from background traffic, for the messages of one shape between two pods. No I/O.
 
-Work is what the load causes. Chatter, such as a keep-alive or a health check, goes on at the same rate while
-the load is silent: before it has started, and after it has ended. Messages are only called chatter once that
-has been seen, because a run whose targets carried nothing else cannot pass.
+Work is what the load causes. Background traffic, such as a keep-alive or a health check, goes on at the same
+rate while the load is silent: before it has started, and after it has ended. Messages count as background
+traffic only once that has been observed, because a run whose targets carried nothing else cannot pass.
 """
 
 import statistics
@@ -15,33 +15,45 @@ from faultlab_operator.metering.series import Series, Span
 from faultlab_operator.metering.traces import Flow, Shape
 
 Nature: TypeAlias = Literal["work", "chatter", "unclear", "pending"]
-"""`pending` is unclear so far, and may turn out to be chatter if the measurement goes on."""
+"""The class of a stream of messages. `chatter` is background traffic.
+
+`pending` is unclear so far, and may turn out to be background traffic if the measurement goes on.
+"""
 
 SHORTEST_S: Final = 0.9
-"""No rate is taken over less time, and messages that are closer together may have one cause."""
+"""The shortest time over which a rate is computed. Messages that are closer together may have one cause."""
 AT_ONCE_S: Final = 2.0
-"""How soon after `loaded` has begun the load's first request has its consequences."""
+"""How soon after the start of `RunSpans.loaded` the load's first request has its effects."""
 FASTEST_PER_S: Final = 3.0
-"""No keep-alive is more frequent on one connection. A worker that takes another program's jobs may be."""
+"""The highest rate of a keep-alive on one connection.
+
+A worker that takes another program's jobs may be faster.
+"""
 PROBES_PER_S: Final = 2.0
-"""What probes with a period of several seconds add up to. A few quiet seconds may miss them."""
+"""The combined rate of probes with a period of several seconds. A few quiet seconds may miss them."""
 
 
 class Times(NamedTuple):
-    """The parts of a run, as far as one pod was measured in them."""
+    """The periods of a run, limited to the time in which one pod was measured."""
 
     before: Span
-    """The load had not sent anything yet."""
+    """The time before the load sent anything."""
     calm: Span
-    """From the load's start to the first fault. A fault may silence chatter, or thin out work."""
+    """The time from the load's start to the first fault.
+
+    A fault may silence background traffic, or reduce work.
+    """
     loaded: Span
-    """From the load's start to the end of the fault in question."""
+    """The time from the load's start to the end of the fault in question."""
     after: Span
-    """The load had ended, and all faults were healed."""
+    """The time after the load had ended and all faults were healed."""
 
     @property
     def quiet(self) -> Span | None:
-        """The time before the load is the better one, since a fault may leave a keep-alive dead."""
+        """A span without load that is long enough to measure, or None.
+
+        The time before the load is preferred, since a fault may leave a keep-alive dead.
+        """
         return next((span for span in (self.before, self.after) if span.length_s >= SHORTEST_S), None)
 
     @property
@@ -59,7 +71,11 @@ class Witness(NamedTuple):
 def nature_of(
     series: Series, times: Times, replicas: Sequence[Witness], *, is_client: bool, connections: int
 ) -> Nature:
-    """`is_client` is the pod's part in the flow, and `connections` are those that the flow uses at a time."""
+    """Classifies a series of messages as work or background traffic, if the measurements allow it.
+
+    `is_client` says whether the pod is the flow's client. `connections` is the number of connections that the
+    flow uses at a time.
+    """
     if grew_with_the_load(series, times) or _began_with_the_load(series, times):
         return "work"
     if any(series.count(span) > FASTEST_PER_S * connections * span.length_s for span in times.under_load):
@@ -74,29 +90,32 @@ def nature_of(
 
 
 def grew_with_the_load(series: Series, times: Times) -> bool:
-    """Whether the messages were several times as frequent under load as without it."""
+    """Returns whether the messages were several times as frequent under load as without it."""
     if times.quiet is None:
         return False
     # A short quiet time can fall between two bursts.
     gap_s = _usual_gap_s(series)
     missed = series.largest(times.loaded) if gap_s is None or gap_s > times.quiet.length_s / 2 else 1
-    at_most = max((series.count(times.quiet) + missed) / times.quiet.length_s, 1)
-    return any(series.count(span) > 3 * at_most * span.length_s for span in times.under_load)
+    max_quiet_rate = max((series.count(times.quiet) + missed) / times.quiet.length_s, 1)
+    return any(series.count(span) > 3 * max_quiet_rate * span.length_s for span in times.under_load)
 
 
 def exceeds_probes(all_series: Sequence[Series], times: Times) -> bool:
-    """Whether more came from a pod's node than the kubelet's and the operator's probes explain."""
+    """Returns whether more came from a pod's node than the kubelet's and the operator's probes explain."""
 
     def rate(span: Span) -> float:
         return sum(series.count(span) for series in all_series) / span.length_s
 
-    quiet = [rate(span) for span in (times.before, times.after) if span.length_s >= SHORTEST_S]
-    return any(rate(span) > 2 * max(quiet, default=0.0) + PROBES_PER_S for span in times.under_load)
+    quiet_rates = [rate(span) for span in (times.before, times.after) if span.length_s >= SHORTEST_S]
+    return any(rate(span) > 2 * max(quiet_rates, default=0.0) + PROBES_PER_S for span in times.under_load)
 
 
 def has_events(flow: Flow, times: Times) -> bool:
-    """Whether some of the flow's messages go one way, as those of a feed do. Such work does not depend on the
-    load, and the load's users may still get it. Chatter is a question and its answer."""
+    """Returns whether some of the flow's messages go one way only, as those of a feed do.
+
+    Such work does not depend on the load, and the load's users may still receive it. Background traffic
+    always consists of a request and its response.
+    """
     undisturbed = (Span(times.before.start_s, times.calm.end_s), times.after)
     counts = {False: 0, True: 0}
     for shape, series in flow.items():
@@ -106,27 +125,34 @@ def has_events(flow: Flow, times: Times) -> bool:
 
 
 def handshakes(flow: Flow, natures: Mapping[Shape, Nature], times: Times, connections: int) -> list[Shape]:
-    """Returns the shapes that only appear because a fault makes a keep-alive time out and connect again. They
-    are new, and come once with each connection."""
-    usual = [flow[shape] for shape, nature in natures.items() if nature in ("chatter", "pending")]
-    usual = [series for series in usual if series.count(Span(times.before.start_s, times.calm.end_s))]
+    """Returns the shapes that appear only because a fault makes a keep-alive time out and reconnect.
+
+    Such shapes are new, and occur once with each connection.
+    """
+    keep_alives = [flow[shape] for shape, nature in natures.items() if nature in ("chatter", "pending")]
+    keep_alives = [
+        series for series in keep_alives if series.count(Span(times.before.start_s, times.calm.end_s))
+    ]
     disturbed = Span(times.calm.end_s, times.loaded.end_s)
     opened = connections_opened(flow, disturbed)
-    if not usual or not opened:
+    if not keep_alives or not opened:
         return []
-    per_s = max(series.count(times.calm) for series in usual) / max(times.calm.length_s, SHORTEST_S)
+    per_s = max(series.count(times.calm) for series in keep_alives) / max(times.calm.length_s, SHORTEST_S)
     if opened > 2 * (per_s * disturbed.length_s + connections):
         return []  # Something more than the keep-alive wants to get in.
-    new = [shape for shape in natures if shape.size > 0 and not flow[shape].count(times.calm)]
-    return [shape for shape in new if opened / 2 <= flow[shape].count(disturbed) <= opened]
+    new_shapes = [shape for shape in natures if shape.size > 0 and not flow[shape].count(times.calm)]
+    return [shape for shape in new_shapes if opened / 2 <= flow[shape].count(disturbed) <= opened]
 
 
 def greetings(flow: Flow, shapes: Iterable[Shape], times: Times, *, is_client: bool) -> list[Shape]:
-    """Returns the shapes that a connection causes without sending anything: its opening, and what a server
-    says first. None if the client sent anything."""
+    """Returns the shapes that a connection causes by itself: its opening, and the server's greeting.
+
+    Returns an empty list if the client sent anything.
+    """
     opened = connections_opened(flow, times.loaded)
     if any(
-        each.sent == is_client and each.size != CONNECT and flow[each].count(times.loaded) for each in flow
+        shape.sent == is_client and shape.size != CONNECT and flow[shape].count(times.loaded)
+        for shape in flow
     ):
         return []
     return [shape for shape in shapes if flow[shape].count(times.loaded) <= opened]
@@ -137,7 +163,7 @@ def connections_opened(flow: Flow, span: Span) -> int:
 
 
 def _began_with_the_load(series: Series, times: Times) -> bool:
-    """Whether the first message came too late for a series that had been running all along."""
+    """Returns whether the first message came too late for a series that had been running all along."""
     gap_s, first_s = _usual_gap_s(series), series.times_s[0]
     if gap_s is None or first_s <= times.loaded.start_s or len(series.times(times.loaded)) < 3:
         return False
@@ -145,11 +171,14 @@ def _began_with_the_load(series: Series, times: Times) -> bool:
 
 
 def _goes_on_without_the_load(series: Series, times: Times, witness: Witness) -> bool:
+    """Returns whether the witness saw about the same rate without the load as `series` has under load."""
     before, after = witness.times.before, witness.times.after
     for quiet in ([before], [after], [before, after]):
-        seen_s = [time_s for span in quiet for time_s in witness.series.times(span)]
+        message_times_s: list[float] = []
+        for span in quiet:
+            message_times_s += witness.series.times(span)
         # A single burst after the load may be the last flush of a buffer.
-        if not seen_s or seen_s[-1] - seen_s[0] < SHORTEST_S:
+        if not message_times_s or message_times_s[-1] - message_times_s[0] < SHORTEST_S:
             continue
         rate = sum(map(witness.series.count, quiet)) / sum(span.length_s for span in quiet)
         burst = max(map(witness.series.largest, quiet))
@@ -163,11 +192,14 @@ def _goes_on_without_the_load(series: Series, times: Times, witness: Witness) ->
 
 
 def _may_yet_recur(series: Series, times: Times, witnesses: Sequence[Witness]) -> bool:
+    """Returns whether it is too soon after the load to conclude that the messages have stopped."""
     # Of a single message it is only known that the next one took longer than the load.
     gap_s = _usual_gap_s(series) or times.after.start_s - times.loaded.start_s
-    seen_s = [time_s for each in witnesses for time_s in each.series.times(each.times.after)]
-    now_s = max(each.times.after.end_s for each in witnesses)
-    silent_s = now_s - max(seen_s, default=times.after.start_s)
+    message_times_s: list[float] = []
+    for witness in witnesses:
+        message_times_s += witness.series.times(witness.times.after)
+    now_s = max(witness.times.after.end_s for witness in witnesses)
+    silent_s = now_s - max(message_times_s, default=times.after.start_s)
     return silent_s < 1.5 * gap_s + 1.5 and now_s - times.after.start_s < 4 * gap_s + 2
 
 

@@ -1,4 +1,4 @@
-"""Counts over time, in bounded memory. Times are wall times in seconds. Pure."""
+"""Counts over time, in bounded memory. Times are wall times in seconds. No I/O."""
 
 from array import array
 from bisect import bisect_right
@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 MAX_READINGS: Final = 512
 _KEPT_EXACT: Final = 128
-"""At both ends of a series: that is where the load begins and ends."""
+"""The number of readings at each end of a series that are never merged. The load begins and ends there."""
 
 
 class Span(NamedTuple):
@@ -28,7 +28,7 @@ class Series:
         self._totals = array("q", [0])
 
     def add(self, time_s: float, count: int) -> None:
-        """Times must not decrease."""
+        """Adds `count` to the counter at this time. Times must not decrease."""
         if self.times_s and self.times_s[-1] >= time_s:
             self._totals[-1] += count
             return
@@ -39,15 +39,17 @@ class Series:
             del self._totals[_KEPT_EXACT + 1 : -_KEPT_EXACT : 2]
 
     def count(self, span: Span) -> int:
+        """Returns how much the counter grew within the span."""
         first, last = self._within(span)
         return self._totals[last] - self._totals[first]
 
     def times(self, span: Span) -> list[float]:
+        """Returns the times within the span at which the counter grew."""
         first, last = self._within(span)
         return self.times_s[first:last].tolist()
 
     def largest(self, span: Span) -> int:
-        """The most that the counter grew from one reading to the next."""
+        """Returns the most that the counter grew from one reading to the next within the span."""
         growth = (self._totals[index + 1] - self._totals[index] for index in range(*self._within(span)))
         return max(growth, default=0)
 

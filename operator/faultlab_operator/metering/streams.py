@@ -1,4 +1,4 @@
-"""Divides the traces of a run into streams of like messages, and finds the nature of each. Pure."""
+"""Divides the traces of a run into streams of similar messages, and classifies each stream. No I/O."""
 
 import math
 from collections.abc import Collection, Iterator
@@ -15,7 +15,7 @@ LAST_ANSWERS_S: Final = 1.0
 START_UP_S: Final = 2.5
 """The time after the load's first message in which its users log in, and caches fill."""
 FEWEST_AT_START: Final = 3
-"""Fewer messages in that time may be a rare task, which could have come at any time."""
+"""The smallest start-up burst. Fewer messages may be a rare task, which could have come at any time."""
 MOST_WITNESSES: Final = 8
 
 
@@ -28,7 +28,10 @@ class Stream(NamedTuple):
 
 
 class Streams:
-    """A view of the traces as they are now. `probes_per_s` is the rate of the load's connection probe."""
+    """Classifies the streams of the current traces.
+
+    `probes_per_s` is the rate of the load's connection probe.
+    """
 
     def __init__(self, traces: Traces, faults: Collection[Span], probes_per_s: float) -> None:
         self._traces = traces
@@ -36,7 +39,10 @@ class Streams:
         self._probes_per_s = probes_per_s
         self.members = [trace for trace in traces.by_uid.values() if not trace.pod.is_load]
         self.load = self._span_of_the_load()
-        """From the first reading with a message of the load to the last; None if there is none."""
+        """The time from the first reading with a message of the load to the last.
+
+        None if there is no such reading.
+        """
         self._quiet_until_s = -math.inf
         if self.load is not None:
             # Meters are read one after the other, so an effect of the load may show one reading before it.
@@ -45,14 +51,17 @@ class Streams:
         self._node_relays = self.load is not None and not any(self._flows_with_a_load())
 
     def of(self, trace: Trace, fault: Span) -> Iterator[Stream]:
-        """Yields those that had a message between the load's start and the fault's end, without probes."""
+        """Yields the pod's streams that had a message between the load's start and the fault's end, except
+        probes.
+        """
         only_probes = self._node_only_probes(trace, self.times(trace, fault))
         for key, flow in trace.flows.items():
             if key.address != NODE or not only_probes:
-                for shape, nature in self._natures(trace, key, fault).items():
-                    yield Stream(key, flow[shape], nature)
+                for shape, traffic_class in self._natures(trace, key, fault).items():
+                    yield Stream(key, flow[shape], traffic_class)
 
     def times(self, trace: Trace, fault: Span) -> Times:
+        """Returns the periods of the run in which this pod was measured, for the fault with this span."""
         now_s = self._traces.now_s
         began_s = max(self._quiet_until_s, trace.since_s)
         ended_s = now_s if self.load is None else self.load.end_s + LAST_ANSWERS_S
@@ -65,7 +74,7 @@ class Streams:
         )
 
     def ended_with_the_start_up(self, series: Series) -> bool:
-        """Whether all its messages came while the load's users were starting."""
+        """Returns whether all messages of the series came while the load's users were starting."""
         if self.load is None or series.times_s[0] <= self._quiet_until_s:
             return False
         return series.times_s[-1] <= self.load.start_s + START_UP_S
@@ -75,10 +84,15 @@ class Streams:
         for trace in self._traces.by_uid.values():
             if trace.pod.is_load:
                 flows += [flow for key, flow in trace.flows.items() if key.address != NODE or key.is_client]
-        times_s = [series.times_s for flow in flows for series in flow.values()]
-        if not times_s:
+        first_times_s: list[float] = []
+        last_times_s: list[float] = []
+        for flow in flows:
+            for series in flow.values():
+                first_times_s.append(series.times_s[0])
+                last_times_s.append(series.times_s[-1])
+        if not first_times_s:
             return None
-        return Span(min(each[0] for each in times_s), max(each[-1] for each in times_s))
+        return Span(min(first_times_s), max(last_times_s))
 
     def _flows_with_a_load(self) -> Iterator[Flow]:
         for trace in self.members:
@@ -87,33 +101,35 @@ class Streams:
                     yield flow
 
     def _node_only_probes(self, trace: Trace, times: Times) -> bool:
-        """Whether all that came from the pod's node is the kubelet's or the operator's."""
+        """Returns whether all traffic from the pod's node is the kubelet's or the operator's."""
         if self.load is None or trace.pod.is_polled:
             return True
-        flows = [flow for key, flow in trace.flows.items() if key.address == NODE]
-        from_node = [series for flow in flows for series in flow.values()]
+        from_node: list[Series] = []
+        for key, flow in trace.flows.items():
+            if key.address == NODE:
+                from_node += flow.values()
         return not (self._node_relays or chatter.exceeds_probes(from_node, times))
 
     def _natures(self, trace: Trace, key: FlowKey, fault: Span) -> dict[Shape, Nature]:
         flow, times = trace.flows[key], self.times(trace, fault)
         # Attempts to connect only say something if nothing else passed: a dead pod gets many.
-        has_payload = any(each.size != CONNECT and flow[each].times_s[0] <= fault.end_s for each in flow)
-        shapes = [each for each in flow if flow[each].count(times.loaded)]
-        shapes = [each for each in shapes if not (each.size == CONNECT and has_payload)]
+        has_payload = any(shape.size != CONNECT and flow[shape].times_s[0] <= fault.end_s for shape in flow)
+        shapes = [shape for shape in flow if flow[shape].count(times.loaded)]
+        shapes = [shape for shape in shapes if not (shape.size == CONNECT and has_payload)]
         if self._traces.are_partners(trace.pod, key.address):
             return dict.fromkeys(shapes, "work")
-        natures = {shape: self._nature(trace, key, shape, fault) for shape in shapes}
-        by_products = chatter.handshakes(flow, natures, times, trace.connections[key])
+        classes = {shape: self._nature(trace, key, shape, fault) for shape in shapes}
+        by_products = chatter.handshakes(flow, classes, times, trace.connections[key])
         if chatter.has_events(flow, times):
-            natures |= {each: "unclear" for each in shapes if each.size > 0 and natures[each] != "work"}
+            classes |= {shape: "unclear" for shape in shapes if shape.size > 0 and classes[shape] != "work"}
         greetings = chatter.greetings(flow, shapes, times, is_client=key.is_client)
         if greetings and self._forwards_the_probe(trace, key, times):
             by_products += greetings
-        return natures | dict.fromkeys(by_products, "chatter")
+        return classes | dict.fromkeys(by_products, "chatter")
 
     def _nature(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Nature:
         series, times = trace.flows[key][shape], self.times(trace, fault)
-        if shape.size == OTHER_SIZE:  # Chatter repeats itself, and has few sizes.
+        if shape.size == OTHER_SIZE:  # Background traffic repeats itself, and has few sizes.
             return "unclear" if key.address == NODE else "work"
         if shape.size == SCRAPE:  # Their period may be longer than the run.
             return "work" if chatter.grew_with_the_load(series, times) else "chatter"
@@ -125,14 +141,20 @@ class Streams:
         )
 
     def _forwards_the_probe(self, trace: Trace, key: FlowKey, times: Times) -> bool:
-        """Whether the flow's client opens about as many connections to this port as the load's probe does. A
-        TCP proxy passes each of them on, from a port of its own."""
+        """Returns whether the flow's client opens about as many connections to this port as the load's probe
+        does.
+
+        A TCP proxy passes each of the probe's connections on, from a port of its own.
+        """
         if not self._probes_per_s or self.load is None:
             return False
         span, client, opened = Span(self.load.start_s, times.calm.end_s), self._client_of(trace, key), 0
         for other in self.members:
-            for each, flow in other.flows.items():
-                if each._replace(address=key.address) == key and self._client_of(other, each) == client:
+            for other_key, flow in other.flows.items():
+                if (
+                    other_key._replace(address=key.address) == key
+                    and self._client_of(other, other_key) == client
+                ):
                     opened += chatter.connections_opened(flow, span)
         return 0.5 <= opened / max(self._probes_per_s * span.length_s, 1) <= 1.5
 
@@ -140,14 +162,19 @@ class Streams:
         return trace.pod.group if key.is_client else self._between_groups(key).address
 
     def _witnesses(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Iterator[Witness]:
-        wanted = self._between_groups(key)
+        """Yields the messages of the same shape and flow at the pod's replicas."""
+        group_key = self._between_groups(key)
         for other in self.members:
             if other is trace or other.pod.group != trace.pod.group:
                 continue
-            for flow in (flow for each, flow in other.flows.items() if self._between_groups(each) == wanted):
-                for series in (series for each, series in flow.items() if each.resembles(shape)):
-                    yield Witness(series, self.times(other, fault))
+            for other_key, flow in other.flows.items():
+                if self._between_groups(other_key) != group_key:
+                    continue
+                for other_shape, series in flow.items():
+                    if other_shape.resembles(shape):
+                        yield Witness(series, self.times(other, fault))
 
     def _between_groups(self, key: FlowKey) -> FlowKey:
+        """Returns the key with the peer's address replaced by its group, if the peer is a known pod."""
         peer = self._traces.pod_at(key.address)
         return key if peer is None else key._replace(address=peer.group)

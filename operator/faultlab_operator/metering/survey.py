@@ -1,4 +1,4 @@
-"""Answers questions about the traces of a run: which traffic a fault met, and which pod is busiest. Pure."""
+"""Analyses the traces of a run: which traffic a fault affected, and which pod is busiest. No I/O."""
 
 import math
 from collections import Counter
@@ -15,15 +15,19 @@ from faultlab_operator.metering.streams import FEWEST_AT_START, Stream, Streams
 from faultlab_operator.metering.traces import NODE, Trace, Traces
 
 RECENT_S: Final = (2.0, 10.0, math.inf)
-"""Pods are ranked by the first of these times, and ties by the next: an earlier fault may have moved the
-users."""
+"""The windows by which pods are ranked. Later windows break ties.
+
+The most recent traffic counts first, because an earlier fault may have moved the users.
+"""
 SILENT_S: Final = 3.0
 """After this long without a message, the load's start-up is over for a pod."""
 
 
 class Survey:
-    """A view of the traces as they are now. Of `faults`, only those that were injected matter. `probes_per_s`
-    is the rate of the load's connection probe."""
+    """Analyses the current traces.
+
+    Faults that were never injected are ignored. `probes_per_s` is the rate of the load's connection probe.
+    """
 
     def __init__(self, traces: Traces, faults: Iterable[FaultRecord] = (), probes_per_s: float = 0) -> None:
         self._traces = traces
@@ -31,25 +35,34 @@ class Survey:
         self._streams = Streams(traces, self._spans.values(), probes_per_s)
 
     def of_fault(self, fault: FaultRecord, entry: int | None) -> FaultTraffic:
+        """Returns the traffic that the fault affected. `entry` is the index of its timeline entry, if any."""
         problems = [self._traces.problems[pod] for pod in _targets(fault) if pod in self._traces.problems]
         pods = self._pod_figures(fault)
         on_links = bool(_links(fault) or fault.external_networks)
         return FaultTraffic(fault.name, self._met(fault), on_links, pods, entry, "".join(problems[:1]))
 
     def is_pending(self, fault: FaultRecord) -> bool:
-        """Whether more time without the load may show that the fault met nothing but chatter."""
+        """Returns whether more time without the load may show that the fault affected only background
+        traffic.
+        """
         if self._streams.load is None or fault.name not in self._spans or self._met(fault) != "unclear":
             return False
         return all(stream.nature in ("chatter", "pending") for stream in self._disturbed(fault))
 
     def by_traffic(self) -> list[str]:
-        """Returns the members that carried more than chatter, the busiest of late first."""
-        now_s, counts = self._traces.now_s, {}
+        """Returns the members that carried more than background traffic, the most recently busy first."""
+        now_s = self._traces.now_s
         now = Span(now_s, now_s)
+        spans = [Span(now_s - length_s, now_s) for length_s in RECENT_S]
+        counts: dict[str, list[int]] = {}
         for name, trace in self._present(now).items():
-            if useful := [each.series for each in self._streams.of(trace, now) if each.nature != "chatter"]:
-                spans = [Span(now_s - length_s, now_s) for length_s in RECENT_S]
-                counts[name] = [sum(series.count(span) for series in useful) for span in spans]
+            streams = self._streams.of(trace, now)
+            useful = [stream.series for stream in streams if stream.nature != "chatter"]
+            if not useful:
+                continue
+            counts[name] = []
+            for span in spans:
+                counts[name].append(sum(series.count(span) for series in useful))
         return sorted(counts, key=counts.__getitem__, reverse=True)
 
     def _span_of(self, fault: FaultRecord) -> Span:
@@ -69,26 +82,33 @@ class Survey:
         return "unclear" if useful else "nothing"
 
     def _are_only_a_start_up(self, streams: Sequence[Stream], fault: Span) -> bool:
-        """Whether they were a burst when the users started, such as their logins, and never came again."""
+        """Returns whether the streams were one burst when the users started, such as logins, and never
+        recurred.
+        """
         all_series = [stream.series for stream in streams]
         if not all(map(self._streams.ended_with_the_start_up, all_series)):
             return False
         before = Span(-math.inf, fault.start_s - SILENT_S)
         if any(series.times_s[-1] > before.end_s for series in all_series):
             return False
-        # One request of the load is an attempt to connect, a message and an answer.
+        # One request of the load is an attempt to connect, a message and a response.
         return sum(series.count(before) for series in all_series) >= 3 * FEWEST_AT_START
 
     def _present(self, fault: Span) -> dict[str, Trace]:
-        """The members that were measured when the fault began, by name. A successor of the same name comes
-        later, and takes its predecessor's place."""
+        """Returns the traces of the members that were being measured when the fault began, by name.
+
+        If a pod has a successor of the same name, the successor's trace wins.
+        """
         latest_s = max(self._traces.readings.times(Span(-math.inf, fault.start_s)), default=-math.inf)
         members = self._streams.members
         return {trace.pod.name: trace for trace in members if trace.since_s <= latest_s <= trace.until_s}
 
     def _was_measured(self, fault: FaultRecord) -> bool:
-        """Whether every message of the fault's members was seen, from the load's start to the fault's end.
-        That is not so for a pod that has replaced another."""
+        """Returns whether every message of the fault's members was seen, from the load's start to the fault's
+        end.
+
+        That is false for a pod that has replaced another.
+        """
         span = self._spans[fault.name]
         present = self._present(span)
         loads = {trace.pod.name for trace in self._traces.by_uid.values() if trace.pod.is_load}
@@ -127,22 +147,25 @@ class Survey:
             name: _counts(self._streams.of(trace, span), self._streams.times(trace, span).loaded, span)
             for name, trace in present.items()
         }
-        useful = {name: each.total() - each["chatter"] for name, each in counts.items()}
-        of_group: Counter[str] = Counter()
+        useful = {name: pod_counts.total() - pod_counts["chatter"] for name, pod_counts in counts.items()}
+        useful_by_group: Counter[str] = Counter()
         for name, trace in present.items():
-            of_group[trace.pod.group] += useful[name]
-        figures = []
+            useful_by_group[trace.pod.group] += useful[name]
+        figures: list[PodTraffic] = []
         for name in sorted(present, key=lambda name: (present[name].pod.group, len(name), name)):
-            group, each = present[name].pod.group, counts[name]
-            share = round(useful[name] / of_group[group], 6) if of_group[group] else None
-            work = (each["before"], each["during"])
+            group, pod_counts = present[name].pod.group, counts[name]
+            share = round(useful[name] / useful_by_group[group], 6) if useful_by_group[group] else None
+            work = (pod_counts["before"], pod_counts["during"])
             figures.append(
-                PodTraffic(name, group, name in targets, *work, each["unclear"], each["chatter"], share)
+                PodTraffic(
+                    name, group, name in targets, *work, pod_counts["unclear"], pod_counts["chatter"], share
+                )
             )
         return tuple(figures)
 
 
 def _counts(streams: Iterable[Stream], loaded: Span, fault: Span) -> Counter[str]:
+    """Counts the messages under load: work `before` and `during` the fault, `chatter` and `unclear`."""
     counts: Counter[str] = Counter()
     for stream in streams:
         total = stream.series.count(loaded)
@@ -162,7 +185,7 @@ def _may_be_among(address: str, addresses: AddressSet) -> bool:
 
 
 def _targets(fault: FaultRecord) -> set[str]:
-    """The pods that it acted on, without the successors of those that it removed."""
+    """Returns the pods that the fault acted on, without the successors of pods that it removed."""
     if fault.replacement is None:
         return set(fault.pods or ())
     removed = {pod.name for pod in fault.replacement.removed}
@@ -170,12 +193,19 @@ def _targets(fault: FaultRecord) -> set[str]:
 
 
 def _ports(fault: FaultRecord) -> Sequence[int]:
-    """The ports to which it was limited, if any. What a sidecar passes on has come in on another port."""
+    """Returns the ports to which the fault was limited, if any.
+
+    The ports of a local HTTP fault do not count, because what a sidecar passes on has come in on another
+    port.
+    """
     if fault.http is not None and not fault.http.local:
         return fault.http.ports
     return fault.spec.get("ports") or ()
 
 
 def _links(fault: FaultRecord) -> set[frozenset[str]]:
-    """The pairs of pods between which it acted. Either direction will do, since TCP needs both."""
+    """Returns the pairs of pods between which the fault acted.
+
+    They are unordered, as TCP needs both directions.
+    """
     return {frozenset((edge.source, edge.target)) for edge in (*fault.cut_edges, *fault.degraded_edges)}

@@ -1,4 +1,4 @@
-"""What the meters of some pods have reported so far. Pure."""
+"""What the meters of some pods have reported so far. No I/O."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -10,7 +10,7 @@ from faultlab_operator.metering.series import Series
 NODE: Final = ""
 """The address of whatever comes from the pod's node or from the operator."""
 MAX_FLOWS: Final = 64
-"""For each pod. Further ones are merged into one, which counts as work."""
+"""The limit for each pod. Further flows are merged into one, which counts as work."""
 MAX_PODS: Final = 1024
 PAGE_BYTES: Final = 1000
 
@@ -24,7 +24,7 @@ class Pod(NamedTuple):
     group: str
     """Pods of one group are replicas of each other. Empty for a load."""
     is_polled: bool = False
-    """The operator asks it for its state, as it does with the members of a store."""
+    """Whether the operator polls the pod's state, as it does with the members of a store."""
 
     @property
     def is_load(self) -> bool:
@@ -32,7 +32,10 @@ class Pod(NamedTuple):
 
 
 class FlowKey(NamedTuple):
-    """See `contract.metering.Flow`."""
+    """Identifies a flow of a pod by its peer's address, the port and the direction.
+
+    See `contract.metering.Flow`.
+    """
 
     address: str
     port: int
@@ -46,7 +49,11 @@ class Shape(NamedTuple):
     size: int
 
     def resembles(self, other: "Shape") -> bool:
-        """A job may be one byte longer than an empty answer. But a page of figures always varies a little."""
+        """Returns whether two shapes count as the same kind of message.
+
+        Small sizes must be equal, because a job may be only one byte longer than an empty response. Large
+        sizes get a tolerance, because a page of metrics always varies a little.
+        """
         tolerance = self.size // 8 if self.size >= PAGE_BYTES else 0
         return self.sent == other.sent and abs(self.size - other.size) <= tolerance
 
@@ -66,10 +73,12 @@ class Trace:
     """The readings after which messages may be missing."""
     flows: dict[FlowKey, Flow] = field(default_factory=dict)
     connections: dict[FlowKey, int] = field(default_factory=dict)
-    """The most that one reading had."""
+    """The largest number of connections that one reading had, by flow."""
 
 
 class Traces:
+    """The traffic of all measured pods, accumulated from their meters' readings."""
+
     def __init__(self) -> None:
         self.by_uid: dict[str, Trace] = {}
         self.readings = Series()
@@ -86,19 +95,21 @@ class Traces:
         return self._pod_at.get(address)
 
     def are_partners(self, pod: Pod, address: str) -> bool:
-        """Whether all that passes between the two is work: it is the load's, or it is replication."""
+        """Returns whether all traffic between the pod and the address is work: the load's, or replication."""
         other = self._pod_at.get(address)
         return other is not None and (pod.is_load or other.is_load or other.group == pod.group)
 
     def add(self, time_s: float, pods: Iterable[Pod], readings: Mapping[str, MeterReading]) -> None:
-        """`readings` are by the pod's name."""
+        """Adds one round of meter readings, which are keyed by the pod's name."""
         self.readings.add(time_s, 1)
         known = [pod for pod in pods if pod.uid in self.by_uid or len(self.by_uid) < MAX_PODS]
-        self._pod_at.update((address, pod) for pod in known for address in pod.addresses)
+        for pod in known:
+            for address in pod.addresses:
+                self._pod_at[address] = pod
         for pod in known:
             reading, trace = readings.get(pod.name), self.by_uid.get(pod.uid)
             if trace is not None and (reading is None or reading.is_first or reading.is_sample):
-                # An answer that was lost took its counts with it.
+                # A response that was lost took its counts with it.
                 trace.gaps.add(trace.until_s, 1)
             if reading is None:
                 continue
@@ -112,23 +123,23 @@ class Traces:
             self._count(trace, time_s, reading)
 
     def _count(self, trace: Trace, time_s: float, reading: MeterReading) -> None:
-        for each in reading.flows:
-            if each.peer in trace.pod.addresses:
+        for reported_flow in reading.flows:
+            if reported_flow.peer in trace.pod.addresses:
                 continue  # A network fault sends the pod's incoming packets out again, on their detour.
-            key = FlowKey(each.peer, each.port, each.is_client)
+            key = FlowKey(reported_flow.peer, reported_flow.port, reported_flow.is_client)
             if key not in trace.flows and len(trace.flows) >= MAX_FLOWS:
                 key = _FURTHER_FLOWS
                 trace.gaps.add(time_s, 1)
             flow = trace.flows.setdefault(key, {})
-            trace.connections[key] = max(trace.connections.get(key, 1), each.connections)
+            trace.connections[key] = max(trace.connections.get(key, 1), reported_flow.connections)
             by_size = key != _FURTHER_FLOWS and not self.are_partners(trace.pod, key.address)
-            for count in each.counts:
+            for count in reported_flow.counts:
                 shape = Shape(count.sent, count.size) if by_size else Shape(False, OTHER_SIZE)
                 _series_of(flow, shape).add(time_s, count.messages)
 
 
 def _series_of(flow: Flow, shape: Shape) -> Series:
-    known = next((each for each in flow if each.resembles(shape)), None)
+    known = next((candidate for candidate in flow if candidate.resembles(shape)), None)
     if known is None:
         known = shape if len(flow) < MAX_SIZES or shape.size <= 0 else Shape(False, OTHER_SIZE)
     return flow.setdefault(known, Series())

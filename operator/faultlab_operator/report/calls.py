@@ -18,7 +18,7 @@ from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, val
 HEIGHT: Final = 200
 MOST_CHARTS: Final = 4
 SHORTEST_COLUMN_S: Final = 0.9
-"""Two readings."""
+"""The width of the narrowest column, which spans two readings."""
 
 
 class _Column(NamedTuple):
@@ -29,8 +29,8 @@ class _Column(NamedTuple):
 
 
 def call_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
-    """Each chart with its heading; empty for a run without an HTTP fault."""
-    charts = {}
+    """Renders a chart with a heading for each HTTP fault. Empty for a run without one."""
+    charts: dict[str, Markup] = {}
     for calls in run.record.calls:
         if columns := list(_columns(calls, run, time_axis)):
             charts[calls.calls] = _chart(time_axis, columns)
@@ -38,7 +38,7 @@ def call_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
 
 
 def _columns(calls: CallsRecord, run: RecordedRun, time_axis: TimeAxis) -> Iterator[_Column]:
-    """Columns run from one reading to a later one, so that both rates are of exactly the same time."""
+    """Yields the chart's columns. Each runs between two readings, so both rates cover the same time."""
     if run.record.load_started_at is None:
         return
     zero_ns = wall_ns(run.record.load_started_at)
@@ -57,9 +57,10 @@ def _columns(calls: CallsRecord, run: RecordedRun, time_axis: TimeAxis) -> Itera
 
 
 def _chart(time_axis: TimeAxis, columns: list[_Column]) -> Markup:
-    highest = max(max(each.calls_per_s, each.requests_per_s) for each in columns)
+    highest = max(max(column.calls_per_s, column.requests_per_s) for column in columns)
     y = Linear(0, max(5.0, highest * 1.2), HEIGHT - BOTTOM, TOP)
-    calls, requests = [], []
+    calls: list[tuple[float, float]] = []
+    requests: list[tuple[float, float]] = []
     for column in columns:
         for x in (time_axis.x(column.start_s), time_axis.x(column.end_s)):
             calls.append((x, y(column.calls_per_s)))

@@ -1,6 +1,7 @@
 """Draws the static charts: throughput, and the members' roles as lanes."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 
 from markupsafe import Markup
 
@@ -18,35 +19,41 @@ MEANINGS = {"preCandidate": "asks whether it could win (pre-vote)"}
 
 
 def highest_rate(buckets: Buckets) -> float:
-    """Returns the load's peak rate in operations per second, for the axis of `throughput`. The reads of all
-    keys that follow its last write come as fast as they can, and end where the axis does."""
-    writing = [place for place, bucket in enumerate(buckets.buckets) if bucket.writes]
+    """Returns the load's peak rate in operations per second, for the axis of the throughput chart.
+
+    The final reads after the last write are left out: they come as fast as they can, and are cut off at the
+    top.
+    """
+    writing = [index for index, bucket in enumerate(buckets.buckets) if bucket.writes]
     load = buckets.buckets[: writing[-1]] if len(writing) > 1 else buckets.buckets
     return max(map(_top, load), default=0) * buckets.per_second
 
 
 def throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None = None) -> Markup:
-    """Answered reads and writes stacked, those writes marked that are gone in the end; refused and unknown as
-    lines. `highest`: of the axis, where several charts are to have one scale."""
-    below = HEIGHT - BOTTOM
-    y = Linear(0, max(10.0, (highest or highest_rate(buckets)) * 1.2), below, TOP)
+    """Draws the throughput: successful reads and writes stacked, with the lost writes marked.
+
+    Refused and unknown operations are lines. `highest` sets the axis, so that several charts can share a
+    scale.
+    """
+    bottom = HEIGHT - BOTTOM
+    y = Linear(0, max(10.0, (highest or highest_rate(buckets)) * 1.2), bottom, TOP)
     times = [time_axis.x(buckets.middle_s(index)) for index in range(len(buckets.buckets))]
 
     def line(counts: Sequence[int]) -> list[tuple[float, float]]:
         rates = [count * buckets.per_second for count in counts]
         return [(x, y(min(rate, y.high))) for x, rate in zip(times, rates, strict=True)]
 
-    some = buckets.buckets
-    ground = line([0] * len(some))
-    reads = line([bucket.reads for bucket in some])
-    both = line([bucket.reads + bucket.writes for bucket in some])
+    columns = buckets.buckets
+    ground = line([0] * len(columns))
+    reads = line([bucket.reads for bucket in columns])
+    both = line([bucket.reads + bucket.writes for bucket in columns])
     axis = value_axis(time_axis, [(y(value), f"{value:g}") for value in ticks(0, y.high, 5)], "operations/s")
     body = [
         area(reads, ground, "reads"),
         area(both, reads, "writes"),
-        area(line([bucket.reads + bucket.gone for bucket in some]), reads, "gone"),
-        polyline(line([bucket.refused for bucket in some]), "refused"),
-        polyline(line([bucket.unknown for bucket in some]), "unknown"),
+        area(line([bucket.reads + bucket.gone for bucket in columns]), reads, "gone"),
+        polyline(line([bucket.refused for bucket in columns]), "refused"),
+        polyline(line([bucket.unknown for bucket in columns]), "unknown"),
     ]
     return chart(time_axis, HEIGHT, "Operations per second over time", axis, body, named=True)
 
@@ -56,8 +63,10 @@ def lanes(
     roles: Mapping[str, Sequence[Stretch]],
     cut_off: Mapping[str, Sequence[tuple[float, float]]],
 ) -> Markup:
-    """One lane a member, coloured by role, under a legend; `cut_off` are the times at which it was on the
-    cut-off side."""
+    """Draws one lane for each member, coloured by its role, with a legend.
+
+    `cut_off` has the (start, end) times in which each member was on the cut-off side.
+    """
     colours = _colours(roles)
     height = TOP + LANE_HEIGHT * len(roles) + BOTTOM
     body: list[str] = []
@@ -72,7 +81,8 @@ def lanes(
                     element("rect", class_="cut-off", x=x1, y=y + 3, width=x2 - x1, height=LANE_HEIGHT - 6)
                 )
     drawn = chart(time_axis, height, "Each member's role over time", [], body, named=False)
-    leading = dict.fromkeys(each.role for lane in roles.values() for each in lane if each.leads)
+    all_spans = chain.from_iterable(roles.values())
+    leading = dict.fromkeys(stretch.role for stretch in all_spans if stretch.leads)
     keys = [*((role, "leader") for role in leading), *colours.items()]
     return render(
         "lanes.html", keys=[(MEANINGS.get(role, role), colour) for role, colour in keys], chart=drawn
@@ -82,19 +92,23 @@ def lanes(
 def _colours(roles: Mapping[str, Sequence[Stretch]]) -> dict[str, str]:
     """Assigns colours to non-leader roles; the most common role gets the most muted one."""
     spent_s: dict[str, float] = {}
-    for stretch in (each for lane in roles.values() for each in lane if not each.leads):
-        spent_s[stretch.role] = spent_s.get(stretch.role, 0) + stretch.end_s - stretch.start_s
+    for stretch in chain.from_iterable(roles.values()):
+        if not stretch.leads:
+            spent_s[stretch.role] = spent_s.get(stretch.role, 0) + stretch.end_s - stretch.start_s
     by_time = sorted(spent_s, key=lambda role: -spent_s[role])
-    return {role: f"role-{min(place, 2)}" for place, role in enumerate(by_time)}
+    return {role: f"role-{min(rank, 2)}" for rank, role in enumerate(by_time)}
 
 
 def _lane(
     time_axis: TimeAxis, stretches: Sequence[Stretch], y: float, colours: Mapping[str, str]
 ) -> Iterator[str]:
-    """One shape for each colour. What would be narrower than a pixel beside the last is left out: members
-    that cannot agree change their roles thousands of times."""
+    """Yields one shape for each colour of a lane, and then its labels.
+
+    A span that ends less than a pixel after the last is left out, because members that cannot agree change
+    their roles thousands of times.
+    """
     shapes: dict[str, list[str]] = {}
-    labels = []
+    labels: list[Markup] = []
     drawn_to = 0.0
     for stretch in stretches:
         x1, x2 = time_axis.x(stretch.start_s), time_axis.x(stretch.end_s)
@@ -102,12 +116,12 @@ def _lane(
             continue
         drawn_to = x2
         colour = "leader" if stretch.leads else colours[stretch.role]
-        place = f"M{x1:.1f} {y + 3:g}H{max(x1 + 1, x2):.1f}v{LANE_HEIGHT - 6}H{x1:.1f}z"
-        shapes.setdefault(colour, []).append(place)
+        outline = f"M{x1:.1f} {y + 3:g}H{max(x1 + 1, x2):.1f}v{LANE_HEIGHT - 6}H{x1:.1f}z"
+        shapes.setdefault(colour, []).append(outline)
         if stretch.leads and x2 - x1 > NARROWEST_LABELLED:
             term = "" if stretch.term is None else f" term {stretch.term}"
             labels.append(element("text", f"leads{term}", class_="lane-label", x=x1 + 6, y=y + 17))
-    yield from (element("path", class_=colour, d="".join(places)) for colour, places in shapes.items())
+    yield from (element("path", class_=colour, d="".join(outlines)) for colour, outlines in shapes.items())
     yield from labels
 
 

@@ -1,4 +1,4 @@
-"""Runs on one page and one time axis: their lessons side by side, what was changed, and what that changed.
+"""Shows several runs on one page and one time axis: their summaries, their settings and their results.
 
 The axis counts from the first fault of each run, so their effects line up.
 """
@@ -26,7 +26,7 @@ from faultlab_operator.report.time_axis import TimeAxis
 from faultlab_operator.systems.contract import OUTAGE_MS
 
 LABELS: Final = ("before", "after")
-"""Those of two runs that have no others."""
+"""The labels of two runs that have none of their own."""
 
 
 class Difference(NamedTuple):
@@ -43,11 +43,11 @@ class Judged(NamedTuple):
     run: RecordedRun
     verdict: VerdictDocument
     changes: Sequence[Change] = ()
-    """The changes of its `Replay`; without any there is only the drawing."""
+    """The changes of the run's `Replay`. Without any, the page has only static charts."""
     label: str = ""
-    """The head of its column."""
+    """The heading of the run's column."""
     report: str = ""
-    """The address of its own report, relative to the comparison's."""
+    """The address of the run's own report, relative to the comparison's."""
 
     @property
     def lesson(self) -> Lesson:
@@ -55,6 +55,7 @@ class Judged(NamedTuple):
 
     @property
     def called(self) -> str:
+        """The run's scenario, start time and seed, as a caption."""
         began = self.verdict.started_at[:19].replace("T", " ")
         return f"{self.verdict.scenario}, {began} UTC, seed {self.verdict.seed}"
 
@@ -65,16 +66,20 @@ def changed_surroundings(before: VerdictDocument, after: VerdictDocument) -> lis
 
 
 def changed_settings(before: Any, after: Any) -> list[Difference]:
-    """The fields in which two scenarios' specs differ, each by its path; systems go by their names."""
+    """Returns the fields in which two scenarios' specs differ, by path. Systems are matched by name."""
     return _pairs(side_by_side.setting_rows([before, after]))
 
 
 def numbers(before: Judged, after: Judged) -> list[Difference]:
     """Compares the verdicts, the general numbers that either run has, and the checks whose results differ."""
     verdicts = [before.verdict, after.verdict]
-    words = rows_of([{"verdict": each.verdict} for each in verdicts])
-    checks = rows_of([{f"check {check.name}": check.result for check in each.checks} for each in verdicts])
-    return _pairs([*words, *_measured([before, after]), *(row for row in checks if row.differs)])
+    verdict_rows = rows_of([{"verdict": verdict.verdict} for verdict in verdicts])
+    check_rows = rows_of([_list_check_results(verdict) for verdict in verdicts])
+    return _pairs([*verdict_rows, *_measured([before, after]), *(row for row in check_rows if row.differs)])
+
+
+def _list_check_results(verdict: VerdictDocument) -> dict[str, str]:
+    return {f"check {check.name}": check.result for check in verdict.checks}
 
 
 def _pairs(rows: Sequence[Row]) -> list[Difference]:
@@ -82,8 +87,10 @@ def _pairs(rows: Sequence[Row]) -> list[Difference]:
 
 
 def further_numbers(runs: Sequence[Judged]) -> list[Row]:
-    """The general numbers of the runs, without those that are figures of their lessons."""
-    figures = {figure.name for each in runs for figure in each.lesson.figures}
+    """Returns the rows of the runs' general numbers, except those that are figures of their summaries."""
+    figures: set[str] = set()
+    for judged in runs:
+        figures.update(figure.name for figure in judged.lesson.figures)
     return [row for row in _measured(runs) if _FIGURE_NAMES.get(row.name, row.name) not in figures]
 
 
@@ -92,36 +99,40 @@ _FIGURE_NAMES: Final = {"acknowledged writes lost": "writesLost", "unavailabilit
 
 
 def _measured(runs: Sequence[Judged]) -> list[Row]:
-    verdicts = [each.verdict for each in runs]
-    rows = rows_of([_general_numbers(each) for each in runs])
+    verdicts = [judged.verdict for judged in runs]
+    rows = rows_of([_general_numbers(judged) for judged in runs])
     if any(verdict.served is not None for verdict in verdicts):
         rows += rows_of([{"load served": _served(verdict.served)} for verdict in verdicts])
-    rows += rows_of([{part.name: part.happened for part in verdict.parts} for verdict in verdicts])
+    rows += rows_of([_list_component_outcomes(verdict) for verdict in verdicts])
     return rows + _table_cells(verdicts)
 
 
+def _list_component_outcomes(verdict: VerdictDocument) -> dict[str, str]:
+    return {part.name: part.happened for part in verdict.parts}
+
+
 def _general_numbers(judged: Judged) -> dict[str, str]:
-    """Those that can be stated."""
+    """Returns the run's general numbers as text, by label. Those that were not measured are left out."""
     verdict, operations = judged.verdict, judged.verdict.operations
     if verdict.service is not None:
         return {} if verdict.service.recovered is None else {"recovery": recovery(verdict.service)}
-    stated = {}
+    texts: dict[str, str] = {}
     if verdict.failover_ms is not None:
-        stated["failover"] = milliseconds(verdict.failover_ms)
+        texts["failover"] = milliseconds(verdict.failover_ms)
     if verdict.unavailability_ms is not None:
-        stated["unavailability"] = milliseconds(verdict.unavailability_ms)
+        texts["unavailability"] = milliseconds(verdict.unavailability_ms)
     lengths = (gap.length_ns for gap in write_gaps(judged.run.operations))
     stalled_ns = sum(length for length in lengths if length >= OUTAGE_MS * NS_PER_MS)
-    stated["total time without a successful write"] = duration(stalled_ns)
-    stated["acknowledged writes lost"] = number(verdict.lost_writes)
+    texts["total time without a successful write"] = duration(stalled_ns)
+    texts["acknowledged writes lost"] = number(verdict.lost_writes)
     if verdict.leader_before or verdict.leader_after:
-        stated[verdict.leader_title] = f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}"
+        texts[verdict.leader_title] = f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}"
     if verdict.terms:
-        stated["elections"] = number(len(verdict.terms))
-    stated["operations that succeeded"] = number(operations.ok)
-    stated["refused"] = number(operations.fail)
-    stated["unknown"] = number(operations.info)
-    return stated
+        texts["elections"] = number(len(verdict.terms))
+    texts["operations that succeeded"] = number(operations.ok)
+    texts["refused"] = number(operations.fail)
+    texts["unknown"] = number(operations.info)
+    return texts
 
 
 def _served(share: float | None) -> str:
@@ -130,39 +141,43 @@ def _served(share: float | None) -> str:
 
 def _table_cells(verdicts: Sequence[VerdictDocument]) -> list[Row]:
     """Matches the cells of the systems' first tables, if they have equal columns and uniquely named rows."""
-    tables = [table for verdict in verdicts for table in verdict.tables[:1]]
+    tables = [verdict.tables[0] for verdict in verdicts if verdict.tables]
     if len(tables) < len(verdicts) or any(table.heads != tables[0].heads for table in tables):
         return []
-    if any(len({row[0] for row in table.rows}) < len(table.rows) for table in tables):
-        return []
+    for table in tables:
+        if len({row[0] for row in table.rows}) < len(table.rows):
+            return []
     columns: list[dict[str, str]] = [{} for _ in tables]
     for table, column in zip(tables, columns, strict=True):
         for name, *cells in table.rows:
             for head, cell in zip(table.heads[1:], cells, strict=False):
                 column[f"{head} ({name})"] = cell
-    return [row for row in rows_of(columns) if all(row.name in column for column in columns)]
+    common_names = set(columns[0]).intersection(*columns) if columns else set()
+    return [row for row in rows_of(columns) if row.name in common_names]
 
 
 def render_comparison(before: Judged, after: Judged) -> str:
-    """The page of two runs as text."""
+    """Renders the page that compares two runs."""
     labelled = zip((before, after), LABELS, strict=True)
-    return render_runs([each._replace(label=each.label or label) for each, label in labelled])
+    return render_runs([judged._replace(label=judged.label or label) for judged, label in labelled])
 
 
 def render_runs(runs: Sequence[Judged], warnings: Sequence[str] = ()) -> str:
-    """The page of any number of labelled runs as text. Two runs with `changes` are also played together."""
-    verdicts = [each.verdict for each in runs]
-    buckets = [bucketed(each.run.operations, each.run.gone.values()) for each in runs]
-    axes = _on_one_axis([time_axis_of(each.run, own) for each, own in zip(runs, buckets, strict=True)])
+    """Renders the page that compares any number of labelled runs. Two with `changes` are played together."""
+    verdicts = [judged.verdict for judged in runs]
+    buckets = [bucketed(judged.run.operations, judged.run.gone.values()) for judged in runs]
+    axes = _on_one_axis(
+        [time_axis_of(judged.run, counts) for judged, counts in zip(runs, buckets, strict=True)]
+    )
     settings, brief_settings = side_by_side.differences(verdicts)
-    maps = [(each.label, each.verdict.heat_maps, axis) for each, axis in zip(runs, axes, strict=True)]
+    maps = [(judged.label, judged.verdict.heat_maps, axis) for judged, axis in zip(runs, axes, strict=True)]
     values: dict[str, object] = {
         "runs": runs,
         "warnings": warnings,
-        "figures": side_by_side.figure_rows([each.lesson for each in runs]),
+        "figures": side_by_side.figure_rows([judged.lesson for judged in runs]),
         "settings": settings,
         "brief_settings": brief_settings,
-        **_charts([each.run for each in runs], buckets, axes),
+        **_charts([judged.run for judged in runs], buckets, axes),
         "heat_maps": heat.compared(maps),
         "further": [*further_numbers(runs), *side_by_side.check_rows(verdicts)],
     }
@@ -174,15 +189,19 @@ def render_runs(runs: Sequence[Judged], warnings: Sequence[str] = ()) -> str:
 def _charts(
     runs: Sequence[RecordedRun], buckets: Sequence[Buckets], axes: Sequence[TimeAxis]
 ) -> dict[str, object]:
-    """The drawings of the runs, on one scale."""
+    """Returns the template values with the runs' charts, all on one scale."""
     of_requests = all(run.record.of_requests for run in runs)
     if of_requests:
         requests = [RequestCharts(run) for run in runs]
-        highest = max(each.highest for each in requests)
-        throughputs = [each.requests(axis, highest) for each, axis in zip(requests, axes, strict=True)]
+        highest = max(run_charts.highest for run_charts in requests)
+        throughputs = [
+            run_charts.requests(axis, highest) for run_charts, axis in zip(requests, axes, strict=True)
+        ]
     else:
         highest = max(map(charts.highest_rate, buckets))
-        throughputs = [charts.throughput(axis, own, highest) for axis, own in zip(axes, buckets, strict=True)]
+        throughputs = [
+            charts.throughput(axis, counts, highest) for axis, counts in zip(axes, buckets, strict=True)
+        ]
     return {
         "of_requests": of_requests,
         "has_lost_writes": any(run.gone for run in runs),
@@ -192,22 +211,29 @@ def _charts(
 
 
 def _replays(runs: Sequence[Judged], limit: int) -> list[tuple[str, str]]:
-    """The titles and texts of a pair of replays, together within `limit` characters; or none."""
+    """Returns (title, encoded replay) for a pair of runs, together within `limit` characters, or nothing."""
     if len(runs) != 2:
         return []
-    replays = []
-    for each in runs:
-        found = embed_replay(each.changes, (), limit // 2) if each.changes else None
-        if found is None:
+    replays: list[tuple[str, str]] = []
+    for judged in runs:
+        embedded = embed_replay(judged.changes, (), limit // 2) if judged.changes else None
+        if embedded is None:
             return []
-        replays.append((f"{each.label}: {each.called}", found.text))
+        replays.append((f"{judged.label}: {judged.called}", embedded.text))
     return replays
 
 
+def _get_first_fault_s(time_axis: TimeAxis) -> float:
+    return min(band.start_s for band in time_axis.bands)
+
+
 def _on_one_axis(time_axes: Sequence[TimeAxis]) -> list[TimeAxis]:
-    """Axes that show as much before and after their zero: the first fault, or the clients' start."""
+    """Returns axes that all show equally much before and after their zero.
+
+    The zero is the first fault, or the clients' start if some run has no fault.
+    """
     with_faults = all(time_axis.bands for time_axis in time_axes)
-    zeros = [min(band.start_s for band in time_axis.bands) if with_faults else 0.0 for time_axis in time_axes]
+    zeros = [_get_first_fault_s(time_axis) if with_faults else 0.0 for time_axis in time_axes]
     pairs = list(zip(time_axes, zeros, strict=True))
     lead = max(zero - time_axis.start_s for time_axis, zero in pairs)
     rest = max(time_axis.end_s - zero for time_axis, zero in pairs)

@@ -1,4 +1,4 @@
-"""The charts of what a new user would have met: new connections, and the Service's ready endpoints."""
+"""The charts of what a new user would have seen: new connections, and the Service's ready endpoints."""
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
@@ -21,36 +21,41 @@ HEIGHT: Final = 140
 HEADROOM: Final = 1.2
 """The faults' bands show above the highest value."""
 NONE_READY_HEIGHT: Final = 5
-"""Of the bar that marks a time without a ready endpoint, which would otherwise look like one unrecorded."""
+"""The height of the bar for a time without a ready endpoint, which would otherwise look unrecorded."""
 
 
 def connection_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
-    """Each chart with its heading; empty for a run that recorded neither."""
-    found = NewConnections(run)
-    shown = [Window(round(time_axis.start_s * NS_PER_S), round(time_axis.end_s * NS_PER_S))]
-    attempts, levels = found.within(shown), list(found.endpoints.within(shown))
+    """Renders the charts of new connections and of ready endpoints. Empty if neither was recorded."""
+    connections = NewConnections(run)
+    visible = [Window(round(time_axis.start_s * NS_PER_S), round(time_axis.end_s * NS_PER_S))]
+    attempts, levels = connections.within(visible), list(connections.endpoints.within(visible))
     return render(
         "connections.html",
         attempts=_attempts_chart(time_axis, attempts) if attempts else "",
-        has_excused=any(each.problem and not each.counts for each in attempts),
+        has_excused=any(attempt.problem and not attempt.counts for attempt in attempts),
         endpoints=_endpoints_chart(time_axis, levels) if levels else "",
-        service=found.endpoints.service,
+        service=connections.endpoints.service,
     )
 
 
 def _attempts_chart(time_axis: TimeAxis, attempts: Sequence[Attempt]) -> Markup:
-    """The shares of the outcomes, stacked, in columns of whole seconds."""
+    """Draws the shares of the attempts' outcomes, stacked, in columns of whole seconds."""
     width_s = max(1, ceil((time_axis.end_s - time_axis.start_s) / MAX_BUCKETS))
     columns: defaultdict[int, Counter[str]] = defaultdict(Counter)
-    for each in attempts:
-        colour = "gone" if each.counts else "role-1" if each.problem else "writes"
-        columns[int((each.time_ns / NS_PER_S - time_axis.start_s) // width_s)][colour] += 1
+    for attempt in attempts:
+        if attempt.counts:
+            colour = "gone"
+        elif attempt.problem:
+            colour = "role-1"
+        else:
+            colour = "writes"
+        columns[int((attempt.time_ns / NS_PER_S - time_axis.start_s) // width_s)][colour] += 1
     y = Linear(0, HEADROOM, HEIGHT - BOTTOM, TOP)
     shapes: dict[str, list[str]] = {"gone": [], "role-1": [], "writes": []}
-    for place, counts in columns.items():
-        start_s, bottom = time_axis.start_s + place * width_s, 0.0
+    for index, counts in columns.items():
+        start_s, bottom = time_axis.start_s + index * width_s, 0.0
         left, right = time_axis.x(start_s), time_axis.x(min(start_s + width_s, time_axis.end_s))
-        for colour in (each for each in shapes if counts[each]):
+        for colour in (name for name in shapes if counts[name]):
             top = bottom + counts[colour] / counts.total()
             shapes[colour].append(_box(left, right, y(bottom), y(top)))
             bottom = top
@@ -59,8 +64,8 @@ def _attempts_chart(time_axis: TimeAxis, attempts: Sequence[Attempt]) -> Markup:
 
 
 def _endpoints_chart(time_axis: TimeAxis, levels: Sequence[Level]) -> Markup:
-    most = max(1, *(level.ready for level in levels))
-    y = Linear(0, most * HEADROOM, HEIGHT - BOTTOM, TOP)
+    highest = max(1, *(level.ready for level in levels))
+    y = Linear(0, highest * HEADROOM, HEIGHT - BOTTOM, TOP)
     # One box for each pixel and count is enough, however often pods come and go.
     shapes: dict[str, dict[str, None]] = {"reads": {}, "gone": {}}
     for level in levels:
@@ -68,9 +73,9 @@ def _endpoints_chart(time_axis: TimeAxis, levels: Sequence[Level]) -> Markup:
         right = max(left + 1, round(time_axis.x(level.window.end_ns / NS_PER_S)))
         top = y(level.ready) if level.ready else y(0) - NONE_READY_HEIGHT
         shapes["reads" if level.ready else "gone"][_box(left, right, y(0), top)] = None
-    places = [(y(count), f"{count:g}") for count in ticks(0, most, 3) if count == int(count)]
+    labels = [(y(count), f"{count:g}") for count in ticks(0, highest, 3) if count == int(count)]
     body = _paths({colour: list(boxes) for colour, boxes in shapes.items()})
-    axis = value_axis(time_axis, places, "pods")
+    axis = value_axis(time_axis, labels, "pods")
     return chart(time_axis, HEIGHT, "Ready endpoints over time", axis, body, named=False)
 
 

@@ -1,6 +1,7 @@
 """The report's sections on logs, error responses and container terminations."""
 
 from collections import Counter, defaultdict
+from itertools import chain
 from typing import Final, NamedTuple
 
 from markupsafe import Markup
@@ -16,6 +17,7 @@ from faultlab_operator.report.svg import element
 from faultlab_operator.report.templating import render
 from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart
 from faultlab_operator.runs.lead import (
+    LoggedError,
     describe_origin,
     describe_termination,
     explain_withheld,
@@ -33,7 +35,7 @@ TICK_WIDTH: Final = 4
 
 
 class DiagnosticSections(NamedTuple):
-    """The parts that the report places. Each may be empty."""
+    """The rendered pieces that the report puts in different places. Each may be empty."""
 
     lead: Markup
     chart: Markup
@@ -43,7 +45,8 @@ class DiagnosticSections(NamedTuple):
 def render_diagnostics(run: RecordedRun, findings: Findings, time_axis: TimeAxis) -> DiagnosticSections:
     """Renders the findings. Times count from the start of the load, or of the run if it had none."""
     zero_ns = wall_ns(run.record.load_started_at or run.record.started_at)
-    errors, room = [], MAX_TOTAL_TRACE_BYTES
+    errors: list[tuple[LoggedError, Markup]] = []
+    room = MAX_TOTAL_TRACE_BYTES
     for error in findings.errors:
         trace = clip(error.text, max(MIN_TRACE_BYTES, min(room, MAX_TRACE_BYTES)))
         room -= len(trace.encode())
@@ -69,14 +72,14 @@ def render_diagnostics(run: RecordedRun, findings: Findings, time_axis: TimeAxis
 
 def _draw_errors(findings: Findings, time_axis: TimeAxis, zero_ns: int) -> Markup:
     """Draws a lane for each pod with a new error, and a tick wherever it logged an error or a warning."""
-    pods = list(dict.fromkeys(pod for error in findings.errors for pod in error.pods))[:MAX_LANES]
+    pods = list(dict.fromkeys(chain.from_iterable(error.pods for error in findings.errors)))[:MAX_LANES]
     ticks: defaultdict[str, Counter[int]] = defaultdict(Counter)
     for record in findings.records:
         time_s = (record.time_ns - zero_ns) / NS_PER_S
         if record.message.severity > Severity.INFO and time_axis.start_s <= time_s <= time_axis.end_s:
             ticks[record.log.pod][int(time_axis.x(time_s)) // TICK_WIDTH * TICK_WIDTH] += 1
-    cut_pods = {pod for error in findings.errors if error.log_was_cut for pod in error.pods}
-    shapes = []
+    cut_pods = set(chain.from_iterable(error.pods for error in findings.errors if error.log_was_cut))
+    shapes: list[Markup] = []
     for lane, pod in enumerate(pods):
         top = TOP + lane * LANE_HEIGHT
         note = " (its log was cut, so some are missing)" if pod in cut_pods else ""

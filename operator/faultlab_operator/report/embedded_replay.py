@@ -26,25 +26,27 @@ class EmbeddedReplay(NamedTuple):
     """An encoded replay, which `web/src/report.ts` decodes."""
 
     text: str
-    """A `Recording` as JSON, by gzip and base64."""
+    """A `Recording` as JSON, compressed with gzip and encoded in base64."""
     until_ms: int | None = None
-    """Where it ends, if the rest did not fit."""
+    """The time at which the replay ends, if the rest did not fit."""
 
 
 def embed_replay(changes: Sequence[Change], proofs: Sequence[Proof], limit: int) -> EmbeddedReplay | None:
-    """Encodes a replay in `limit` characters, dropping details and then the end; None if too little is
-    left."""
+    """Encodes a replay in at most `limit` characters. Returns None if too little of it would be left.
+
+    If it is too long, details are dropped first, and then its end.
+    """
     text = _pack(changes, proofs)
     if len(text) <= limit:
         return EmbeddedReplay(text)
-    kept = [each for each in changes if not (isinstance(each, Mark) and each.weight == "detail")]
-    text, whole = _pack(kept, proofs), len(kept)
+    kept = [change for change in changes if not (isinstance(change, Mark) and change.weight == "detail")]
+    text, full_count = _pack(kept, proofs), len(kept)
     while len(text) > limit:
         kept = kept[: len(kept) * max(0, limit) * 9 // (len(text) * 10)]
         if len(kept) < FEWEST:
             return None
         text = _pack(kept, proofs)
-    return EmbeddedReplay(text, None if len(kept) == whole else kept[-1].at_ms)
+    return EmbeddedReplay(text, None if len(kept) == full_count else kept[-1].at_ms)
 
 
 def _pack(changes: Sequence[Change], proofs: Sequence[Proof]) -> str:

@@ -20,12 +20,12 @@ class _Listing(NamedTuple):
 
 
 def evidence(found: Any) -> Markup:
-    """A check's evidence as tables; empty without any. `web/src/views/proof.ts` draws the same."""
+    """Renders a check's evidence as tables. Empty without any. `web/src/views/proof.ts` draws the same."""
     if not isinstance(found, Mapping):
         return Markup()
     if tables := evidence_tables(found):
         return render("requests.html", tables=tables)
-    listings = []
+    listings: list[_Listing] = []
     if found.get("window"):
         about = (
             f"These {len(found['window'])} operations on key {found.get('key')} have no order in which "
@@ -44,17 +44,19 @@ def evidence(found: Any) -> Markup:
 
 
 def describe(op: Mapping[str, Any]) -> str:
-    """`read → 17`, `write 17`, `cas 16 → 17 (unknown)`."""
-    asked = op.get("value")
+    """Describes a serialized operation, such as `read → 17`, `write 17` or `cas 16 → 17 (unknown)`."""
+    argument = op.get("value")
     if op["f"] in ("read", "get", "dequeue"):
         text = f"{op['f']} → {in_words(op.get('result'))}"
-    elif op["f"] == "cas" and isinstance(asked, Sequence) and len(asked) == 2:
-        text = f"cas {in_words(asked[0])} → {in_words(asked[1])}"
+    elif op["f"] == "cas" and isinstance(argument, Sequence) and len(argument) == 2:
+        text = f"cas {in_words(argument[0])} → {in_words(argument[1])}"
     elif op["f"] == "incr":
         text = "incr" if op.get("result") is None else f"incr → {op['result']}"
     else:
-        text = op["f"] if asked is None else f"{op['f']} {in_words(asked, of=op['f'])}"
-    return text if op["outcome"] == "ok" else f"{text} ({'unknown' if op['outcome'] == 'info' else 'failed'})"
+        text = op["f"] if argument is None else f"{op['f']} {in_words(argument, of=op['f'])}"
+    if op["outcome"] == "ok":
+        return text
+    return f"{text} ({'unknown' if op['outcome'] == 'info' else 'failed'})"
 
 
 def _operations(about: str, operations: Sequence[Mapping[str, Any]]) -> _Listing:
@@ -69,7 +71,7 @@ def _operations(about: str, operations: Sequence[Mapping[str, Any]]) -> _Listing
             describe(op),
             op.get("error") or "",
         )
-        for op in sorted(operations, key=lambda each: int(each["startNs"]))
+        for op in sorted(operations, key=lambda op: int(op["startNs"]))
     ]
     return _Listing(about, heads, rows)
 

@@ -81,7 +81,7 @@ _OF_CLOCKS: Final = (
     ),
     Word("concurrent", r"events are concurrent", "neither of two events happened before the other"),
 )
-"""Any system may have logical clocks."""
+"""The terms about logical clocks, which any system may have."""
 
 _OF_FAULTS: Final = tuple(word for word in WORDS if word.name in ("heal", "fault", "paused", "killed"))
 SERVICE_WORDS: Final = (
@@ -94,23 +94,23 @@ SERVICE_WORDS: Final = (
     ),
     Word("recovered", r"recover(ed|y)", "errors, latency and throughput are back to normal and stay there"),
 )
-"""The other words mean something else in a service, or nothing."""
+"""The terms for a service. The others mean something else there, or nothing."""
 
 
 def explained(
     texts: Iterable[str], *, of_requests: bool = False, own: Sequence[tuple[str, str, str]] = ()
 ) -> Markup:
-    """A list of those words that the texts have, in the order in which a reader meets them.
+    """Renders the terms that occur in the texts, in the order in which a reader meets them.
 
-    `own`: see `System.glossary`.
+    `system_terms` are those of the system under load: see `System.glossary`.
     """
-    words = (*_OF_FAULTS, *(Word(*each) for each in own)) if own else WORDS
+    words = (*_OF_FAULTS, *(Word(*fields) for fields in own)) if own else WORDS
     words = (*words, *_OF_CLOCKS)
-    # Names as demo-leader-0 are no words.
     text = " ".join(texts)
-    met = []
+    occurrences: list[tuple[int, Word]] = []
     for word in SERVICE_WORDS if of_requests else words:
-        found = re.search(rf"(?<![\w-])(?:{word.pattern})(?![\w-])", text, re.IGNORECASE)
-        if found:
-            met.append((found.start(), word))
-    return render("glossary.html", words=[word for _, word in sorted(met)])
+        # The lookarounds keep a name such as demo-leader-0 from matching.
+        match = re.search(rf"(?<![\w-])(?:{word.pattern})(?![\w-])", text, re.IGNORECASE)
+        if match:
+            occurrences.append((match.start(), word))
+    return render("glossary.html", words=[word for _, word in sorted(occurrences)])

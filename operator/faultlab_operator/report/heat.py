@@ -32,21 +32,24 @@ Attributes = dict[str, object]
 
 
 def heat_maps(maps: Sequence[HeatMap], time_axis: TimeAxis) -> list[Markup]:
-    """The report's sections, one for each map."""
-    return [_section([("", each, time_axis)]) for each in maps]
+    """Renders one section of the report for each map."""
+    return [_section([("", heat, time_axis)]) for heat in maps]
 
 
 def compared(runs: Sequence[tuple[str, Sequence[HeatMap], TimeAxis]]) -> list[Markup]:
     """Draws the heat maps of labelled runs above each other, in the same colours for the same values."""
-    in_all = min(len(maps) for _, maps, _ in runs)
-    return [_section([(label, maps[place], axis) for label, maps, axis in runs]) for place in range(in_all)]
+    sections: list[Markup] = []
+    for index in range(min(len(maps) for _, maps, _ in runs)):
+        corresponding = [(label, maps[index], axis) for label, maps, axis in runs]
+        sections.append(_section(corresponding))
+    return sections
 
 
 def _section(maps: Sequence[tuple[str, HeatMap, TimeAxis]]) -> Markup:
-    """Labelled maps under one colour scale, whose strongest colour is the greatest value of all."""
+    """Renders labelled maps under one colour scale, whose strongest colour is the greatest value of all."""
     heat = maps[-1][1]
-    top = max(each.greatest for _, each, _ in maps)
-    boxes = (element("rect", x=16 * at, width=16, height=9, **_cool(at)) for at in range(LEVELS + 1))
+    top = max(other.greatest for _, other, _ in maps)
+    boxes = (element("rect", x=16 * level, width=16, height=9, **_cool(level)) for level in range(LEVELS + 1))
     return render(
         "heat_section.html",
         heat=heat,
@@ -57,16 +60,16 @@ def _section(maps: Sequence[tuple[str, HeatMap, TimeAxis]]) -> Markup:
         hottest=HOTTEST,
         demand_scale=element("svg", *boxes, width=16 * (LEVELS + 1), height=9, aria_hidden="true"),
         has_faults=any(time_axis.bands for _, _, time_axis in maps),
-        maps=[(label, heat_map(each, time_axis, top)) for label, each, time_axis in maps],
+        maps=[(label, heat_map(other, time_axis, top)) for label, other, time_axis in maps],
     )
 
 
 def heat_map(heat: HeatMap, time_axis: TimeAxis, top: float) -> Markup:
-    """The chart on the axis of all others, and its marks in words."""
+    """Draws one map on the shared time axis, with a list of its marks. `top` gets the strongest colour."""
     time_axis = replace(
         time_axis, marks=(), left=max(time_axis.left, room_for([row.name for row in heat.rows]))
     )
-    places: dict[str, float] = {}
+    row_tops: dict[str, float] = {}
     body: list[str] = []
     y = float(TOP)
     nodes = node_levels(heat)
@@ -74,7 +77,7 @@ def heat_map(heat: HeatMap, time_axis: TimeAxis, top: float) -> Markup:
         body.append(element("text", group, class_="heat-group", x=time_axis.left, y=y + HEADING - 6))
         y += HEADING
         for row in rows:
-            places[row.name] = y
+            row_tops[row.name] = y
             body.append(
                 element("text", row.name, class_="tick", x=time_axis.left - 8, y=y + 12, text_anchor="end")
             )
@@ -85,12 +88,12 @@ def heat_map(heat: HeatMap, time_axis: TimeAxis, top: float) -> Markup:
             else:
                 body += _cells(heat, levels, time_axis, y, _warm)
             y += ROW_HEIGHT
-    shown = [mark for mark in heat.marks if time_axis.start_s <= mark.time_ns / NS_PER_S <= time_axis.end_s]
-    body += _marks(shown, places, time_axis)
-    values = _values(heat, places, time_axis)
+    visible = [mark for mark in heat.marks if time_axis.start_s <= mark.time_ns / NS_PER_S <= time_axis.end_s]
+    body += _marks(visible, row_tops, time_axis)
+    values = _values(heat, row_tops, time_axis)
     drawn = chart(time_axis, round(y + BOTTOM), heat.title, [], body, named=True, data_heat=values)
     zero_ns = round(time_axis.zero_s * NS_PER_S)
-    marks = [(seconds(mark.time_ns - zero_ns), mark.message) for mark in shown]
+    marks = [(seconds(mark.time_ns - zero_ns), mark.message) for mark in visible]
     return render("heat_map.html", chart=drawn, marks=marks)
 
 
@@ -109,12 +112,12 @@ def _cells(
     y: float,
     paint: Callable[[int], Attributes],
 ) -> list[Markup]:
-    """One rectangle for each stretch of one colour."""
-    cells = []
+    """Draws one row of a map, with one rectangle for each run of cells of the same colour."""
+    cells: list[Markup] = []
     column = 0
     for level, run in groupby(levels):
         begin, column = column, column + len(list(run))
-        x1, x2 = (_x(heat.start_ns + at * heat.column_ns, time_axis) for at in (begin, column))
+        x1, x2 = (_x(heat.start_ns + edge * heat.column_ns, time_axis) for edge in (begin, column))
         if level is not None and x2 > x1:
             outline = f"M{x1:.1f} {y:.0f}H{x2:.1f}v{ROW_HEIGHT - 1}H{x1:.1f}z"
             cells.append(element("path", **paint(level), d=outline))
@@ -122,7 +125,7 @@ def _cells(
 
 
 def _level(value: float | None, top: float) -> int | None:
-    """None where nothing is known; 0 for nothing at all."""
+    """Returns the colour level of a value: None if it is unknown, and 0 only for a value of 0."""
     if value is None:
         return None
     return 0 if value <= 0 else min(LEVELS, int(value / top * LEVELS) + 1)
@@ -133,7 +136,7 @@ def _x(time_ns: int, time_axis: TimeAxis) -> float:
 
 
 def _marks(marks: Sequence[HeatMark], places: dict[str, float], time_axis: TimeAxis) -> list[str]:
-    """Numbers in circles, on the rows that they are about, or above all; beside each other, never over."""
+    """Draws each mark as a numbered circle on its row, or above all rows. Circles never overlap."""
     drawn: list[str] = []
     free_from: dict[float, float] = {}
     for number, mark in enumerate(marks, start=1):

@@ -1,10 +1,10 @@
-"""Inline scripts and styles named by their hashes, so that a page's policy allows these and no others."""
+"""Hashes inline scripts and styles, so that a page's policy can allow these and no others."""
 
 import base64
 import hashlib
 
 
 def source_hash(content: str) -> str:
-    """An inline element's content as a source of a Content-Security-Policy (CSP level 2, hash-source)."""
+    """Returns the hash-source that allows this inline content in a Content-Security-Policy (CSP level 2)."""
     digest = base64.b64encode(hashlib.sha256(content.encode()).digest()).decode()
     return f"'sha256-{digest}'"

@@ -1,6 +1,7 @@
 """Draws each operation's latency over time: a chart for each kind of operation, all with one scale."""
 
 from collections.abc import Iterator, Sequence
+from itertools import chain
 from math import ceil, floor, log10
 from typing import Final, NamedTuple
 
@@ -13,14 +14,14 @@ from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, val
 
 HEIGHT: Final = 230
 MOST_MARKS: Final = 6_000
-"""Of one outcome in one chart. Beyond it, operations that lie close together share a mark."""
+"""The limit for one outcome in one chart. Beyond it, operations that lie close together share a mark."""
 _SHORTEST_MS: Final = 0.01
 _CROWDED: Final = 1_000
 """More operations of one outcome get smaller marks, so that they do not hide the others."""
 _DOT: Final = "m-2.5 0a2.5 2.5 0 1 0 5 0a2.5 2.5 0 1 0-5 0"
 _SPECK: Final = "m-1.2-1.2h2.4v2.4h-2.4z"
 _SHAPES: Final = {"ok": _DOT, "fail": "m-2.5-2.5h5v5h-5z", "info": "m0-3.5l3.5 6h-7z"}
-"""By outcome. The shapes differ so that nobody depends on the colours."""
+"""The mark of each outcome. The shapes differ so that nobody depends on the colours."""
 
 
 class LatencyChart(NamedTuple):
@@ -28,22 +29,25 @@ class LatencyChart(NamedTuple):
     total: int
     succeeded: int
     quantiles_ms: tuple[float, float, float] | None
-    """The median, the 99th percentile and the maximum of those that succeeded, if any did."""
+    """The median, the 99th percentile and the maximum of the successful operations, if there are any."""
     drawing: Markup
 
 
 def latency_charts(time_axis: TimeAxis, operations: Sequence[Operation]) -> Iterator[LatencyChart]:
-    """An operation is drawn at its start. One that was still open when the run ended is left out."""
+    """Yields a latency chart for each kind of operation.
+
+    An operation is drawn at its start. One that was still open when the run ended is left out.
+    """
     by_kind: dict[str, list[tuple[Operation, float]]] = {}
     for operation in operations:
         if (latency_ns := operation.latency) is not None:
             by_kind.setdefault(operation.f, []).append((operation, max(_SHORTEST_MS, latency_ns / NS_PER_MS)))
-    everything = [latency_ms for timed in by_kind.values() for _, latency_ms in timed]
-    if not everything:
+    latencies_ms = [latency_ms for _, latency_ms in chain.from_iterable(by_kind.values())]
+    if not latencies_ms:
         return
-    # The scale is logarithmic: a timeout is ten thousand times an ordinary answer.
-    lowest = floor(log10(min(everything)))
-    highest = max(lowest + 2, ceil(log10(max(everything))))
+    # The scale is logarithmic: a timeout is ten thousand times an ordinary response.
+    lowest = floor(log10(min(latencies_ms)))
+    highest = max(lowest + 2, ceil(log10(max(latencies_ms))))
     y = Linear(lowest, highest, HEIGHT - BOTTOM, TOP)
     axis = value_axis(time_axis, [(y(power), _label(power)) for power in range(lowest, highest + 1)], "")
     x = time_axis.x
@@ -53,7 +57,8 @@ def latency_charts(time_axis: TimeAxis, operations: Sequence[Operation]) -> Iter
             point = (x(operation.start / NS_PER_S), y(log10(latency_ms)))
             points.setdefault(operation.outcome, []).append(point)
         # The rarest outcome is drawn last, on top.
-        body = [_marks(outcome, points[outcome]) for outcome in sorted(points, key=lambda o: -len(points[o]))]
+        by_frequency = sorted(points, key=lambda outcome: -len(points[outcome]))
+        body = [_marks(outcome, points[outcome]) for outcome in by_frequency]
         drawing = chart(time_axis, HEIGHT, f"The latency of each {kind}", axis, body, named=number == 0)
         ok = sorted(latency_ms for operation, latency_ms in timed if operation.outcome == "ok")
         quantiles = (ok[len(ok) // 2], ok[len(ok) * 99 // 100], ok[-1]) if ok else None

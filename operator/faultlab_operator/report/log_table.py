@@ -3,6 +3,7 @@
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import Final, Literal, NamedTuple
 
 from markupsafe import Markup, escape
@@ -54,16 +55,17 @@ def build_log_table(findings: Findings, events: Sequence[RunEvent]) -> LogTable:
         for event in events
         if event.source == "fault" and event.type in ("Injected", "Healed")
     ]
-    moments = sorted(row.time_ns for row in faults)
+    fault_times_ns = sorted(row.time_ns for row in faults)
 
     def rank(row: Row) -> tuple[bool, int]:
-        index = bisect_right(moments, row.time_ns)
-        distances = [abs(row.time_ns - moment) for moment in moments[max(index - 1, 0) : index + 1]]
+        index = bisect_right(fault_times_ns, row.time_ns)
+        distances = [abs(row.time_ns - time_ns) for time_ns in fault_times_ns[max(index - 1, 0) : index + 1]]
         return row.kind == "line", min(distances, default=-row.time_ns)
 
     markers = [*faults, *sorted(_list_markers(findings), key=rank)]
-    records = sorted(_fold_repetitions(findings.records, moments), key=rank)
-    rows, room = [], MAX_TABLE_BYTES
+    records = sorted(_fold_repetitions(findings.records, fault_times_ns), key=rank)
+    rows: list[Row] = []
+    room = MAX_TABLE_BYTES
     for row in (*markers[:MAX_MARKERS], *records):
         row.text = clip(row.text, MAX_ROW_BYTES)
         room -= len((row.text + escape(row.summary + row.source)).encode()) + ROW_MARKUP_BYTES
@@ -90,9 +92,12 @@ def _format_source(container: ContainerLog | Termination) -> str:
 
 
 def _list_markers(findings: Findings) -> Iterator[Row]:
-    for ended in findings.containers.terminations:
+    for termination in findings.containers.terminations:
         yield Row(
-            ended.time_ns, _format_source(ended), "event", f"The container {describe_termination(ended)}"
+            termination.time_ns,
+            _format_source(termination),
+            "event",
+            f"The container {describe_termination(termination)}",
         )
     for log in findings.logs.containers:
         source = _format_source(log)
@@ -126,4 +131,4 @@ def _fold_repetitions(records: Sequence[LogRecord], moments: Sequence[int]) -> l
                 summary,
             )
         )
-    return [row for rows in similar.values() for row in rows]
+    return list(chain.from_iterable(similar.values()))

@@ -23,7 +23,7 @@ class ListedTest(NamedTuple):
     """A row of the page of past tests."""
 
     report: str
-    """Its path from that page."""
+    """The path of the test's report, relative to that page."""
     started: str
     verdict: Verdict
     tone: Tone
@@ -36,7 +36,7 @@ class ListedTest(NamedTuple):
 
 
 def render_list(tests: Sequence[ListedTest], left_out: int) -> str:
-    """`left_out` is the number of earlier tests."""
+    """Renders the page of past tests. `left_out` is the number of earlier tests that it does not list."""
     return page("own_node_tests.html", tests=tests, left_out=left_out)
 
 
@@ -52,13 +52,16 @@ def render_report(
     logs: Sequence[tuple[str, Sequence[str]]],
     command: str,
 ) -> str:
-    """`proof` and `totals` are the verdict's tables. `questions` are by check, `drawing` is the checker's
-    text, and `logs` has lines by node."""
-    lesson = lesson_of(verdict)
+    """Renders the report of one test.
+
+    `proof` and `totals` are the verdict's tables. `questions` has each check's question, `drawing` is the
+    checker's text diagram, and `logs` has the lines of each node.
+    """
+    summary = lesson_of(verdict)
     buckets = bucketed(operations)
     end_s = max(buckets.end_s, buckets.start_s + 1)
-    shown = tuple(Band(band.start_s, min(band.end_s, end_s), band.label) for band in bands)
-    time_axis = TimeAxis(buckets.start_s, end_s, shown, (), zero="the nodes were started")
+    clipped_bands = tuple(Band(band.start_s, min(band.end_s, end_s), band.label) for band in bands)
+    time_axis = TimeAxis(buckets.start_s, end_s, clipped_bands, (), zero="the nodes were started")
     checks = [
         CheckView(check, check_state(check), questions[check.name], "", Markup(), False)
         for check in verdict.checks
@@ -66,9 +69,9 @@ def render_report(
     return page(
         "own_node.html",
         verdict=verdict,
-        lesson=lesson,
+        lesson=summary,
         warnings=[],
-        tiles=[(figure, harm_of(figure, lesson)) for figure in lesson.figures[:TILES]],
+        tiles=[(figure, harm_of(figure, summary)) for figure in summary.figures[:TILES]],
         throughput=charts.throughput(time_axis, buckets) if operations else "",
         latencies=list(latency_charts(time_axis, operations)),
         proof=proof,

@@ -6,6 +6,7 @@ and all tables also work without the script, and on paper.
 
 from collections.abc import Iterator, Sequence
 from importlib import resources
+from itertools import chain
 from typing import Final, NamedTuple
 
 from markupsafe import Markup
@@ -46,7 +47,8 @@ from faultlab_operator.runs.record import RunRecord
 POLICY: Final = (
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'"
 )
-"""Wherever the file is opened: it fetches nothing, and only its own script runs."""
+"""The Content-Security-Policy: wherever the file is opened, it fetches nothing, and only its own script runs.
+"""
 
 SCRIPT: Final = "report.js"
 STYLE: Final = "report.css"
@@ -56,17 +58,20 @@ MAX_BYTES: Final = 1_900_000
 leaves."""
 
 MAX_MARKS: Final = 40
-"""Leader changes drawn as lines; in a run with more the lanes show them."""
+"""The limit on leader changes that are drawn as lines. In a run with more, the lanes show them."""
 
 
 class _Replay(NamedTuple):
     text: str
     plays_s: float | None
-    """How much of the run it plays, if not all."""
+    """How many seconds of the run the replay covers, if not all."""
 
 
 def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change] = ()) -> str:
-    """The page as text. `changes` are those of the run's `Replay`; without any there is only the drawing."""
+    """Renders the report.
+
+    `changes` are those of the run's `Replay`; without any, it has only static charts.
+    """
     return next(render_reports(run, verdict, changes, Findings()))
 
 
@@ -77,7 +82,7 @@ def render_reports(
     verdict = upgraded(verdict)
     buckets = bucketed(run.operations, run.gone.values())
     time_axis = time_axis_of(run, buckets)
-    lesson = lesson_of(verdict)
+    summary = lesson_of(verdict)
     proof, checks = sections.checks(verdict.checks)
     description = str(run.record.spec.get("description") or "")
     restarts: list[str] = []
@@ -85,16 +90,16 @@ def render_reports(
         restarts += describe_restarts(fault, fenced_members(fault, run.record, run.events))
     values: dict[str, object] = {
         "verdict": verdict,
-        "lesson": lesson,
+        "lesson": summary,
         "warnings": [*restarts, *verdict.substitutions],
         "remedies_heading": REMEDIES_HEADING,
-        "tiles": [(figure, harm_of(figure, lesson)) for figure in lesson.figures[:TILES]],
-        "further_figures": lesson.figures[TILES:],
+        "tiles": [(figure, harm_of(figure, summary)) for figure in summary.figures[:TILES]],
+        "further_figures": summary.figures[TILES:],
         "proof": proof,
         "diagnostics": render_diagnostics(run, findings, time_axis),
         **_load_charts(run, time_axis, buckets),
         "description": description,
-        "statistics": statistics(verdict, lesson),
+        "statistics": statistics(verdict, summary),
         "glossary": _glossary(run, verdict, description),
         "parts": [(part.name, part.expected, part.why, part.happened) for part in verdict.parts],
         "lanes": "" if run.record.of_requests else lanes_of(run, time_axis),
@@ -120,7 +125,7 @@ def render_reports(
 
 
 def page(template: str, **values: object) -> str:
-    """A template that extends `base.html`, with the style and the script that all pages of runs have."""
+    """Renders a template that extends `base.html`, with the style and script that all pages of runs have."""
     script = _built(SCRIPT)
     policy = f"{POLICY}; script-src {source_hash(script)}"
     return str(render(template, **values, policy=policy, style=_built(STYLE), script=script))
@@ -143,31 +148,36 @@ def _load_charts(run: RecordedRun, time_axis: TimeAxis, buckets: Buckets) -> dic
 
 
 def _glossary(run: RecordedRun, verdict: VerdictDocument, description: str) -> Markup:
-    lesson = lesson_of(verdict)
-    texts = [lesson.happened, lesson.cause, *lesson.remarks, *(figure.label for figure in lesson.figures)]
-    texts += [description, *verdict.story, *(name for name, _ in statistics(verdict, lesson))]
+    summary = lesson_of(verdict)
+    texts = [summary.happened, summary.cause, *summary.remarks, *(figure.label for figure in summary.figures)]
+    texts += [description, *verdict.story, *(name for name, _ in statistics(verdict, summary))]
     texts += [check.name for check in verdict.checks]
-    texts += [cell for table in verdict.tables if not table.folded for row in table.rows for cell in row]
+    for table in verdict.tables:
+        if not table.folded:
+            texts.extend(chain.from_iterable(table.rows))
     return explained(texts, of_requests=verdict.service is not None, own=run.record.glossary)
 
 
 def _replay(
     run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change], limit: int
 ) -> _Replay | None:
-    """The members over time and the checks' proofs, for the page's script, in `limit` characters."""
+    """Encodes the members' changes and the checks' proofs for the page's script, in `limit` characters."""
     if not changes:
         return None
     proofs = tuple(proofs_of(verdict.checks, unix_ms(run.record.load_started_at) or 0))
-    found = embed_replay(changes, proofs, limit)
-    if found is None:
+    embedded = embed_replay(changes, proofs, limit)
+    if embedded is None:
         return None
-    return _Replay(found.text, None if found.until_ms is None else (found.until_ms - changes[0].at_ms) / 1000)
+    return _Replay(
+        embedded.text, None if embedded.until_ms is None else (embedded.until_ms - changes[0].at_ms) / 1000
+    )
 
 
 def time_axis_of(run: RecordedRun, buckets: Buckets) -> TimeAxis:
-    """The time axis of all the run's charts, with its faults and elections."""
+    """Returns the time axis that all of the run's charts share, with its faults and elections."""
     start, end = buckets.start_s, max(buckets.end_s, buckets.start_s + 1)
-    bands, marks = [], []
+    bands: list[Band] = []
+    marks: list[Mark] = []
     record = run.record
     if record.load_started_at is not None:
         for fault in record.faults:
@@ -195,25 +205,32 @@ def _elected(event: RunEvent, record: RunRecord) -> str:
 
 
 def _label(fault: FaultRecord, record: RunRecord) -> str:
-    """Returns the label of a fault's band."""
     reachability = reachability_during(fault, record)
     return (fault.does or fault.name) if reachability.whole else topology.label(reachability)
 
 
 def lanes_of(run: RecordedRun, time_axis: TimeAxis) -> Markup:
-    """The role that each member believed it had."""
+    """Draws the role that each member believed it had over time."""
     roles = role_lanes(run.events, _all_members(run), time_axis.start_s, time_axis.end_s)
     cut_off: dict[str, list[tuple[float, float]]] = {}
-    faults_and_bands = zip((f for f in run.record.faults if f.injected_at), time_axis.bands, strict=False)
+    faults_and_bands = zip(
+        (fault for fault in run.record.faults if fault.injected_at), time_axis.bands, strict=False
+    )
     for fault, band in faults_and_bands:
         reachability = reachability_during(fault, run.record)
-        flaps = [at for gap in fault.gaps for at in (gap.started_at, gap.ended_at) if at]
-        edges = [band.start_s, *(history_ns(run.record, at) / NS_PER_S for at in flaps), band.end_s]
+        flaps: list[str] = []
+        for gap in fault.gaps:
+            flaps.extend(filter(None, (gap.started_at, gap.ended_at)))
+        edges = [
+            band.start_s,
+            *(history_ns(run.record, wall_time) / NS_PER_S for wall_time in flaps),
+            band.end_s,
+        ]
         for member in reachability.members:
             if not reachability.can_lead(member):
                 cut_off.setdefault(member, []).extend(zip(edges[::2], edges[1::2], strict=False))
-    shown = {member: lane for member, lane in roles.items() if lane or member in cut_off}
-    lanes = shown or roles
+    active = {member: lane for member, lane in roles.items() if lane or member in cut_off}
+    lanes = active or roles
     if len(lanes) > MAX_NAMED and run.record.workloads:
         first = pods.alike(lanes, cut_off, run.record.workloads)
         lanes = {label: lanes[pod] for label, pod in first.items()}
@@ -222,9 +239,9 @@ def lanes_of(run: RecordedRun, time_axis: TimeAxis) -> Markup:
 
 
 def _all_members(run: RecordedRun) -> list[str]:
-    return [name for names in run.record.members.values() for name in names]
+    return list(chain.from_iterable(run.record.members.values()))
 
 
 def _built(name: str) -> Markup:
-    """The lab's own style or script, which is not to be escaped."""
+    """Returns the lab's own style or script, marked so that it is not escaped."""
     return Markup(resources.files("faultlab_operator.report").joinpath("built", name).read_text("utf-8"))

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from itertools import chain
 from typing import Final, Literal, NamedTuple
 
 from faultlab.contract.run import FaultRecord, RunEvent
@@ -14,59 +15,66 @@ from faultlab_operator.report.series import Stretch
 from faultlab_operator.runs.record import RunRecord
 
 MAX_MATRIX_WORKLOADS: Final = 8
-"""The rows of a matrix; smaller workloads share one."""
+"""The limit on workloads in a matrix. Smaller workloads share one row."""
 
 Share = Literal["all", "some", "none", "self"]
 
 
 class Matrix(NamedTuple):
-    """Who did not hear whom. A row, and the column of the same number, is a pod or a group of pods."""
+    """Which links a fault affected. A row, and the column of the same number, is a pod or a group of pods."""
 
     names: list[str]
     headings: list[str]
     """Short names for the columns."""
     cells: list[list[Share]]
-    """By receiver and sender: how many of the edges between them were affected."""
+    """How many of the links between each receiver (row) and sender (column) were affected."""
     is_cut: bool
-    """Otherwise these links were degraded."""
+    """Whether the links were cut. Otherwise they were degraded."""
     grouped: bool
 
 
 def matrix(fault: FaultRecord, members: Sequence[str], workloads: Mapping[str, str]) -> Matrix | None:
-    """None for a fault without edges. `members` are those at the fault's time."""
+    """Returns the matrix of a fault's links, or None if it has none. `members` are those at its time."""
     affected = sources_by_target(fault.cut_edges or fault.degraded_edges)
     if not affected:
         return None
     others = sorted(ends(affected) - set(members))
-    pods = [*(pod for some in by_workload(members, workloads).values() for pod in some), *others]
+    pods = [*chain.from_iterable(by_workload(members, workloads).values()), *others]
     grouped = len(pods) > MAX_NAMED and any(pod in workloads for pod in pods)
     groups = _groups(pods, workloads, fault.cut_off) if grouped else {pod: [pod] for pod in pods}
     # A pod's column is headed by its ordinal, or its last word.
-    headings = [str(place) if grouped else name.rpartition("-")[2] for place, name in enumerate(groups, 1)]
-    cells = [[_share(affected, senders, row) for senders in groups.values()] for row in groups.values()]
+    headings = [str(number) if grouped else name.rpartition("-")[2] for number, name in enumerate(groups, 1)]
+    cells: list[list[Share]] = []
+    for receivers in groups.values():
+        row = [_share(affected, senders, receivers) for senders in groups.values()]
+        cells.append(row)
     return Matrix(list(groups), headings, cells, bool(fault.cut_edges), grouped)
 
 
 def _groups(
     pods: Sequence[str], workloads: Mapping[str, str], cut_off: Sequence[str]
 ) -> dict[str, list[str]]:
-    """The pods of each workload, apart by the side of the cut. A load's pod stays by itself."""
+    """Groups the pods by workload and by side of the cut, keyed by a label. A load's pod stays by itself."""
     sizes = Counter(workloads[pod] for pod in pods if pod in workloads)
     largest = dict(sizes.most_common(MAX_MATRIX_WORKLOADS))
     kept = {pod: name for pod, name in workloads.items() if name in largest}
-    theirs, groups = [pod for pod in pods if pod in workloads], {}
+    in_workloads = [pod for pod in pods if pod in workloads]
+    groups: dict[str, list[str]] = {}
     for side, inside in ((", cut off", True), ("", False)):
-        for name, some in by_workload((pod for pod in theirs if (pod in cut_off) == inside), kept).items():
-            groups[f"{name}: {counted(len(some), 'pod')}{side}"] = some
+        on_side = (pod for pod in in_workloads if (pod in cut_off) == inside)
+        for name, group in by_workload(on_side, kept).items():
+            groups[f"{name}: {counted(len(group), 'pod')}{side}"] = group
     return groups | {pod: [pod] for pod in pods if pod not in workloads}
 
 
 def _share(affected: Sources, senders: Sequence[str], receivers: Sequence[str]) -> Share:
     possible = len(senders) * len(receivers) - (len(senders) if senders is receivers else 0)
-    found = sum(len(affected.get(pod, frozenset()).intersection(senders)) for pod in receivers)
+    count = sum(len(affected.get(pod, frozenset()).intersection(senders)) for pod in receivers)
     if not possible:
         return "self"
-    return "all" if found == possible else "some" if found else "none"
+    if count == possible:
+        return "all"
+    return "some" if count else "none"
 
 
 def alike(
@@ -74,18 +82,21 @@ def alike(
     cut_off: Mapping[str, Sequence[tuple[float, float]]],
     workloads: Mapping[str, str],
 ) -> dict[str, str]:
-    """One pod, by its lane's label, for those of a workload that had the same roles on the same side of every
-    cut. A pod that led keeps its own lane."""
-    found = {}
-    for some in by_workload(lanes, workloads).values():
+    """Returns one pod for each group of pods with identical lanes, by the label of the group's lane.
+
+    A group consists of a workload's pods that had the same roles, on the same side of every cut. A pod that
+    led keeps its own lane.
+    """
+    representatives: dict[str, str] = {}
+    for pods in by_workload(lanes, workloads).values():
         groups: dict[object, list[str]] = {}
-        for pod in some:
-            led = pod if any(each.leads for each in lanes[pod]) else ""
-            roles = tuple(each.role for each in lanes[pod])
+        for pod in pods:
+            led = pod if any(span.leads for span in lanes[pod]) else ""
+            roles = tuple(span.role for span in lanes[pod])
             groups.setdefault((led, roles, tuple(cut_off.get(pod, ()))), []).append(pod)
         for first, *rest in groups.values():
-            found[f"{first} +{len(rest)}" if rest else first] = first
-    return found
+            representatives[f"{first} +{len(rest)}" if rest else first] = first
+    return representatives
 
 
 def members_during(fault: FaultRecord, record: RunRecord, events: Sequence[RunEvent]) -> list[str]:
@@ -94,10 +105,14 @@ def members_during(fault: FaultRecord, record: RunRecord, events: Sequence[RunEv
 
 
 def workload_rows(record: RunRecord, events: Sequence[RunEvent]) -> list[tuple[str, ...]]:
-    """For each workload: its name, its pods at the start, those hit, gone and new, and those at the end."""
-    at_end = {member for members in record.members.values() for member in members}
-    hit = {pod for fault in record.faults if fault.injected_at for pod in fault.cut_off or fault.pods or ()}
-    late, moves = absent_at(events), Counter((each.subject, each.type) for each in comings_and_goings(events))
+    """Returns a row for each workload: its name, and its pods at the start, hit, gone, new and at the end."""
+    at_end = set[str]().union(*record.members.values())
+    hit: set[str] = set()
+    for fault in record.faults:
+        if fault.injected_at:
+            hit.update(fault.cut_off or fault.pods or ())
+    late = absent_at(events)
+    moves = Counter((event.subject, event.type) for event in comings_and_goings(events))
     rows: list[tuple[str, ...]] = []
     for name, pods in by_workload(homes(record), record.workloads).items():
         if name != NO_WORKLOAD:
@@ -113,11 +128,11 @@ def workload_rows(record: RunRecord, events: Sequence[RunEvent]) -> list[tuple[s
 
 
 def replaced_rows(fault: FaultRecord) -> list[tuple[str, str, str]]:
-    """For a fault that replaces pods: each workload, and what became of its old pods and of its new ones."""
+    """Returns a row for each workload whose pods the fault replaced: what became of the old and the new."""
     replacement, began = fault.replacement, fault.onset
     if replacement is None or began is None:
         return []
-    rows = []
+    rows: list[tuple[str, str, str]] = []
     for workload in sorted({pod.workload for pod in replacement.removed}):
         old = [pod.gone_at for pod in replacement.removed if pod.workload == workload]
         new = [pod.ready_at for pod in replacement.successors if pod.workload == workload]
@@ -126,8 +141,11 @@ def replaced_rows(fault: FaultRecord) -> list[tuple[str, str, str]]:
 
 
 def _outcome(moments: Sequence[str | None], state: str, began: str) -> str:
-    """`3 gone after 1.2 s`, or `2 of 3 not Ready`. `moments`: when each pod reached the state, if it did."""
-    reached = [wall_ns(moment) for moment in moments if moment is not None]
+    """Returns text such as `3 gone after 1.2 s` or `2 of 3 not Ready`.
+
+    `wall_times` says when each pod reached the state, with None for one that did not.
+    """
+    reached = [wall_ns(wall_time) for wall_time in moments if wall_time is not None]
     if not moments:
         return "none"
     if len(reached) < len(moments):

@@ -34,12 +34,12 @@ def build_extract_command(verdict: VerdictDocument) -> str | None:
 
 def command(verdict: VerdictDocument) -> str:
     """Returns the command that runs the manifest, saved under the scenario's name."""
-    where = OPTIONS.get(verdict.world, " --world kubernetes")
-    return f"faultlab run {_get_file_name(verdict)} -n {verdict.namespace}{where}"
+    world_option = OPTIONS.get(verdict.world, " --world kubernetes")
+    return f"faultlab run {_get_file_name(verdict)} -n {verdict.namespace}{world_option}"
 
 
 def kubectl_command(verdict: VerdictDocument) -> str | None:
-    """Returns the same for a cluster's user who has only kubectl; None unless the run was on a cluster."""
+    """Returns the kubectl command that repeats the run, or None unless the run was on a cluster."""
     if verdict.world in OPTIONS:
         return None
     # A Scenario runs once, so applying it over the finished one would start nothing.
@@ -47,7 +47,7 @@ def kubectl_command(verdict: VerdictDocument) -> str | None:
 
 
 def manifest(verdict: VerdictDocument) -> dict[str, Any]:
-    """The Scenario with all defaults, and the seed that chance had."""
+    """Returns the run's Scenario with all defaults, and with the seed that the run used."""
     spec = {**(verdict.settings or {}), "seed": verdict.seed}
     return {
         "apiVersion": API_VERSION,
@@ -85,7 +85,7 @@ def _has_container_values(verdict: VerdictDocument) -> bool:
 def _omit_container_values(node: Any, in_container: bool = False) -> Any:
     """Returns a copy with placeholders for containers' commands, variables and probes' headers."""
     if isinstance(node, list):
-        return [_omit_container_values(item, in_container) for item in node]
+        return [_omit_container_values(child, in_container) for child in node]
     if not isinstance(node, dict):
         return node
     result: dict[str, Any] = {}

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import chain
 from math import ceil
 from typing import Final
 
@@ -37,7 +38,7 @@ class _Line:
 
     @property
     def peak(self) -> int:
-        return max(value for segment in self.segments for _, value in segment)
+        return max(value for _, value in chain.from_iterable(self.segments))
 
 
 def render_usage_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
@@ -52,13 +53,13 @@ def render_usage_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
     if not ranking:
         return Markup()
     colours = dict(zip(ranking, COLOURS, strict=False))
-    charts = []
+    charts: list[tuple[str, list[tuple[str, str]], Markup]] = []
     for resource, by_label in lines.items():
-        shown = [by_label[label] for label in ranking[:MAX_LINES]]
+        visible = [by_label[label] for label in ranking[:MAX_LINES]]
         legend = [(colour, _describe(by_label[label], resource)) for label, colour in colours.items()]
-        if len(shown) > len(colours):
-            legend.append((OTHER_COLOUR, f"{len(shown) - len(colours)} more"))
-        charts.append((resource.label, legend, _draw(shown, resource, colours, time_axis)))
+        if len(visible) > len(colours):
+            legend.append((OTHER_COLOUR, f"{len(visible) - len(colours)} more"))
+        charts.append((resource.label, legend, _draw(visible, resource, colours, time_axis)))
     return render(
         "resource_usage.html",
         charts=charts,
@@ -73,9 +74,9 @@ def _build_lines(
     instances: defaultdict[str, list[ContainerUsage]] = defaultdict(list)
     for container in usage.containers.values():
         instances[container.label].append(container)
-    lines = {}
+    lines: dict[str, _Line] = {}
     for label, containers in instances.items():
-        segments = []
+        segments: list[list[tuple[float, int]]] = []
         for container in containers:
             points = [
                 ((sample.time_ns - zero_ns) / NS_PER_S, sample.get(resource)) for sample in container.samples
@@ -106,7 +107,7 @@ def _describe(line: _Line, resource: Resource) -> str:
 def _draw(lines: Sequence[_Line], resource: Resource, colours: dict[str, str], time_axis: TimeAxis) -> Markup:
     scale, unit = (2**20, "MiB") if resource is Resource.MEMORY else (1, "")
     y = Linear(0, max(4.0, 1.15 * max(line.peak for line in lines) / scale), HEIGHT - BOTTOM, TOP)
-    paths = []
+    paths: list[Markup] = []
     for line in reversed(lines):  # The coloured lines go on top.
         stride = ceil(sum(map(len, line.segments)) / MAX_POINTS_PER_LINE)
         commands = ""

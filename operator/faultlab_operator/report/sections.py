@@ -36,15 +36,15 @@ class CheckView(NamedTuple):
 
 
 def checks(records: Sequence[CheckRecord]) -> tuple[CheckView | None, list[CheckView]]:
-    """The check whose proof belongs at the top of the report, and all of them.
+    """Returns the check whose evidence belongs at the top of the report, if any, and all checks.
 
-    That is the first to have evidence among those that failed, or else among the intended anomalies.
+    That check is the first with evidence among those that failed, or else among the intended anomalies.
     """
-    views = []
-    for place, record in enumerate(records):
+    views: list[CheckView] = []
+    for index, record in enumerate(records):
         proof = evidence(record.evidence)
         of_requests = bool(proof) and "requests" in record.evidence
-        repeats = of_requests and any(record.evidence == earlier.evidence for earlier in records[:place])
+        repeats = of_requests and any(record.evidence == earlier.evidence for earlier in records[:index])
         effort = [f"{record.operations:,} checked"] if record.operations else []
         if record.time_ms >= 1:
             effort.append(milliseconds(record.time_ms))
@@ -60,16 +60,17 @@ def tables(records: Sequence[TableRecord]) -> Markup:
 
 
 def faults(records: Sequence[FaultRecord], run: RunRecord, events: Sequence[RunEvent]) -> Markup:
-    """Times with their proofs, who did not hear whom and which pods were replaced; empty without faults."""
-    views = []
-    for each in records:
-        members = pods.members_during(each, run, events)
-        matrix = pods.matrix(each, members, run.workloads)
-        views.append((each, _steps(each, len(members)), matrix, pods.replaced_rows(each)))
+    """Renders each fault's stages, affected links and replaced pods. Empty without faults."""
+    views: list[tuple[object, ...]] = []
+    for fault in records:
+        members = pods.members_during(fault, run, events)
+        matrix = pods.matrix(fault, members, run.workloads)
+        views.append((fault, _steps(fault, len(members)), matrix, pods.replaced_rows(fault)))
     return render("faults.html", faults=views)
 
 
 def _steps(record: FaultRecord, members: int) -> list[tuple[str, str, str, str]]:
+    """Returns (name, time of day, time since the onset, meaning) for each stage of a fault."""
     observed, verified = "its effect was measured on its targets", "no effect remained"
     if record.cut_edges:
         observed = "probes failed on the cut links and passed on the others"
@@ -109,13 +110,15 @@ class _EventRow(NamedTuple):
     message: str
     system: str
     clocks: str
-    """As JSON, by which the report's script compares the row with the others of its system."""
+    """The event's clocks as JSON, by which the report's script compares it with others of its system."""
 
 
 def event_list(events: Sequence[RunEvent], members: Mapping[str, Sequence[str]] | None = None) -> Markup:
-    """In the order of time, without checkpoints; with a filter for each source. `members` are by system."""
-    system_of = {member: system for system, names in (members or {}).items() for member in names}
-    shown = [event for event in events if event.weight != "checkpoint"]
+    """Renders the events in order, without checkpoints, with a filter by source. `members` are by system."""
+    system_of: dict[str, str] = {}
+    for system, names in (members or {}).items():
+        system_of.update(dict.fromkeys(names, system))
+    listed = [event for event in events if event.weight != "checkpoint"]
     rows = [
         _EventRow(
             event,
@@ -124,12 +127,14 @@ def event_list(events: Sequence[RunEvent], members: Mapping[str, Sequence[str]] 
             system_of.get(event.subject or "", ""),
             "" if event.clocks is None else msgspec.json.encode(event.clocks).decode(),
         )
-        for event in shown[:MAX_EVENTS]
+        for event in listed[:MAX_EVENTS]
     ]
-    sources = dict.fromkeys(event.source for event in shown)
-    return render("events.html", rows=rows, sources=sources, more=len(shown) - len(rows))
+    sources = dict.fromkeys(event.source for event in listed)
+    return render("events.html", rows=rows, sources=sources, more=len(listed) - len(rows))
 
 
 def phase_rows(records: Sequence[PhaseRecord]) -> list[tuple[str, str, str]]:
-    """Each phase's name, beginning and length."""
-    return [(each.name, each.started_at[11:23], _after(each.started_at, each.ended_at)) for each in records]
+    """Returns each phase's name, start and length."""
+    return [
+        (phase.name, phase.started_at[11:23], _after(phase.started_at, phase.ended_at)) for phase in records
+    ]

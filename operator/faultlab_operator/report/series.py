@@ -1,6 +1,6 @@
-"""Computes the charts' data: operations in buckets, members' roles as stretches. Pure.
+"""Computes the charts' data: operations in buckets, and members' roles as spans. Pure.
 
-Buckets are by completion: an operation belongs to the moment at which its client knew the outcome.
+An operation belongs to the bucket of the time at which its client knew the outcome.
 """
 
 from collections.abc import Iterable, Sequence
@@ -23,15 +23,15 @@ class Bucket:
     """The outcome counts of one interval."""
 
     reads: int = 0
-    """Answered reads, and cas that found another value."""
+    """Successful reads, and compare-and-sets that found another value."""
     unequal: int = 0
-    """The cas among `reads`."""
+    """The compare-and-sets among `reads`."""
     writes: int = 0
-    """Writes, and cas that swapped."""
+    """Successful writes, and compare-and-sets that swapped."""
     gone: int = 0
     """The acknowledged writes that were lost."""
     refused: int = 0
-    """Certainly did not happen."""
+    """Operations that certainly did not take effect."""
     unknown: int = 0
     """Operations with an unknown outcome."""
 
@@ -58,7 +58,7 @@ class Buckets:
 
 
 def bucketed(operations: Sequence[Operation], gone: Iterable[Operation] = ()) -> Buckets:
-    """All operations from the first invocation to the last completion; `gone` are the lost writes."""
+    """Counts all operations in buckets, from the first invocation to the last completion."""
     if not operations:
         return Buckets(0.0, ())
     start = operations[0].start // NS_PER_S * NS_PER_S
@@ -82,7 +82,7 @@ def bucketed(operations: Sequence[Operation], gone: Iterable[Operation] = ()) ->
 
 @dataclass(frozen=True)
 class Stretch:
-    """A member in one role for a while; times in seconds on the history's clock."""
+    """A time in which a member had one role, in seconds on the history's clock."""
 
     start_s: float
     end_s: float
@@ -104,7 +104,7 @@ _ROLES = {
 def role_lanes(
     events: Sequence[RunEvent], members: Sequence[str], start_s: float, end_s: float
 ) -> dict[str, list[Stretch]]:
-    """Each member's roles between the two times, from its own events."""
+    """Returns each member's roles between the two times, from its own events."""
     lanes: dict[str, list[Stretch]] = {}
     for member in members:
         changes = [
@@ -115,22 +115,22 @@ def role_lanes(
             and event.time_ns is not None
             and (role := event.role or _ROLES.get(event.type))
         ]
-        lanes[member] = _stretches(sorted(changes, key=lambda each: each[0]), start_s, end_s)
+        lanes[member] = _stretches(sorted(changes, key=lambda change: change[0]), start_s, end_s)
     return lanes
 
 
 def _stretches(
     changes: Sequence[tuple[float, str, int | None, bool]], start_s: float, end_s: float
 ) -> list[Stretch]:
-    stretches: list[Stretch] = []
+    spans: list[Stretch] = []
     for index, (at, role, term, leads) in enumerate(changes):
         until = changes[index + 1][0] if index + 1 < len(changes) else end_s
         begin, end = max(at, start_s), min(until, end_s)
         if end <= begin:
             continue
-        last = stretches[-1] if stretches else None
+        last = spans[-1] if spans else None
         if last is not None and (last.role, last.term, last.leads) == (role, term, leads):
-            stretches[-1] = Stretch(last.start_s, end, role, term, leads)
+            spans[-1] = Stretch(last.start_s, end, role, term, leads)
         else:
-            stretches.append(Stretch(begin, end, role, term, leads))
-    return stretches
+            spans.append(Stretch(begin, end, role, term, leads))
+    return spans

@@ -60,10 +60,11 @@ class RequestCharts:
 
     @property
     def highest(self) -> float:
-        """The greatest value of `requests`."""
+        """The greatest value in the chart of requests."""
         return max((max(values, default=0.0) for values in self._series()), default=0.0)
 
     def _series(self) -> tuple[list[float], list[float], list[float]]:
+        """Returns the served and the failed requests per second, and the hanging requests, of each column."""
         seconds = self._width_ns / NS_PER_S
         return (
             [column.served / seconds for column in self._columns],
@@ -72,7 +73,10 @@ class RequestCharts:
         )
 
     def requests(self, time_axis: TimeAxis, highest: float | None = None) -> Markup:
-        """`highest`: of the axis, where several charts are to have one scale."""
+        """Draws the requests per second.
+
+        `highest` sets the axis, so that several charts can share a scale.
+        """
         y = Linear(0, max(5.0, (highest or self.highest) * 1.2), HEIGHT - BOTTOM, TOP)
         served, failed, hanging = self._series()
         body = [
@@ -86,9 +90,10 @@ class RequestCharts:
         return chart(time_axis, HEIGHT, "Requests per second over time", axis, body, named=True)
 
     def latency(self, time_axis: TimeAxis) -> Markup:
-        """The scale is logarithmic: a hang is a thousand times an ordinary answer."""
+        """Draws the median and the maximum latency. The scale is logarithmic, because hangs are so long."""
         ordered = [sorted(column.latencies_ms) or [0.0] for column in self._columns]
-        slowest, medians = [each[-1] for each in ordered], [each[(len(each) - 1) // 2] for each in ordered]
+        slowest = [latencies[-1] for latencies in ordered]
+        medians = [latencies[(len(latencies) - 1) // 2] for latencies in ordered]
         decades = max(2, ceil(_decades(max(slowest, default=0.0))))
         y = Linear(0, decades, LATENCY_HEIGHT - BOTTOM, TOP)
         body = [
@@ -104,11 +109,12 @@ class RequestCharts:
         return area(upper, [(x, y(0)) for x, _ in (*upper[:1], *upper[-1:])], class_)
 
     def _steps(self, time_axis: TimeAxis, y: Linear, values: list[float]) -> list[tuple[float, float]]:
-        return [
-            (time_axis.x((self._start_ns + edge * self._width_ns) / NS_PER_S), y(value))
-            for place, value in enumerate(values)
-            for edge in (place, place + 1)
-        ]
+        points: list[tuple[float, float]] = []
+        for index, value in enumerate(values):
+            start_ns = self._start_ns + index * self._width_ns
+            points.append((time_axis.x(start_ns / NS_PER_S), y(value)))
+            points.append((time_axis.x((start_ns + self._width_ns) / NS_PER_S), y(value)))
+        return points
 
 
 def _decades(latency_ms: float) -> float:

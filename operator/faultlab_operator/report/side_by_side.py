@@ -1,9 +1,10 @@
-"""The rows of a comparison of any number of runs: their lessons' figures, their settings, further numbers.
+"""The rows of a comparison of any number of runs: their summaries' figures, settings and checks.
 
 The terminal and the page show the same rows. Pure.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Any, Final, NamedTuple
 
 from pydantic import ValidationError
@@ -23,14 +24,14 @@ MISSING: Final = "-"
 MAX_LENGTH: Final = 120
 """The maximum length of a displayed setting, which may have thousands of characters."""
 BRIEF: Final = 5
-"""The settings that are shown with the figures; two scenarios have hardly any in common."""
+"""The limit on the settings that are shown with the figures. Two scenarios have hardly any in common."""
 
 WORDS: Final = ("title", "description", "alternatives", "unpreventable", "invocation")
 """Spec fields that do not affect a run."""
 _FILLED_IN: Final = (".preventedBy", ".forbidden", ".locustfile.leftBehind")
 """Fields that `faultlab run` derives from the other settings, or from files that the load does not use."""
 _NOT_BRIEF: Final = ("expect[", "seed")
-"""They say how a run is judged and repeated, not what is compared."""
+"""The settings that say how a run is judged and repeated, rather than what is compared."""
 
 _CHECK_WORDS: Final = {
     "pass": "held",
@@ -62,35 +63,45 @@ class Row(NamedTuple):
 
 
 def rows_of(columns: Sequence[Mapping[str, str]], missing: str = MISSING) -> list[Row]:
-    """A row for each name that any of the runs has a text for."""
-    names = dict.fromkeys(name for column in columns for name in column)
-    return [Row(name, tuple(Cell(column.get(name, missing)) for column in columns)) for name in names]
+    """Returns a row for each name for which any run has a text. Each column maps names to one run's texts."""
+    rows: list[Row] = []
+    for name in dict.fromkeys(chain.from_iterable(columns)):
+        cells = tuple(Cell(column.get(name, missing)) for column in columns)
+        rows.append(Row(name, cells))
+    return rows
 
 
 def figure_rows(lessons: Sequence[Lesson]) -> list[Row]:
-    """A row for each figure that any lesson has. Figures are matched by name, since labels may differ."""
+    """Returns a row for each figure that any summary has.
+
+    Figures are matched by name, as labels may differ.
+    """
     labels: dict[str, str] = {}
     cells: dict[str, list[Cell]] = {}
-    for column, lesson in enumerate(lessons):
-        for figure in lesson.figures:
+    for column, summary in enumerate(lessons):
+        for figure in summary.figures:
             labels.setdefault(figure.name, figure.label)
             row = cells.setdefault(figure.name, [Cell(MISSING)] * len(lessons))
-            row[column] = Cell(quantity(figure.value, figure.unit), harm_of(figure, lesson))
+            row[column] = Cell(quantity(figure.value, figure.unit), harm_of(figure, summary))
     return [Row(label, tuple(cells[name])) for name, label in labels.items()]
 
 
 def check_rows(verdicts: Sequence[VerdictDocument]) -> list[Row]:
-    """The checks that came out differently. An expected anomaly passes whether it occurs or is prevented."""
-    columns = [
-        {f"check {check.name}": _CHECK_WORDS[check_state(check)] for check in verdict.checks}
-        for verdict in map(upgraded, verdicts)
-    ]
+    """Returns a row for each check that came out differently.
+
+    States are compared instead of results, because an expected anomaly passes whether it occurs or is
+    prevented.
+    """
+    columns: list[dict[str, str]] = []
+    for verdict in map(upgraded, verdicts):
+        states = {f"check {check.name}": _CHECK_WORDS[check_state(check)] for check in verdict.checks}
+        columns.append(states)
     return [row for row in rows_of(columns) if row.differs]
 
 
 def surrounding_rows(verdicts: Sequence[VerdictDocument]) -> list[Row]:
-    """The differences in scenario, world and versions."""
-    columns = []
+    """Returns a row for each difference in scenario, world and versions."""
+    columns: list[dict[str, str]] = []
     for verdict in verdicts:
         versions = {f"version of {name}": version for name, version in verdict.versions.items()}
         columns.append({"scenario": verdict.scenario, "world": verdict.world, **versions})
@@ -98,25 +109,25 @@ def surrounding_rows(verdicts: Sequence[VerdictDocument]) -> list[Row]:
 
 
 def setting_rows(specs: Sequence[Any]) -> list[Row]:
-    """The fields in which scenarios' specs differ, each by its path; systems go by their names."""
+    """Returns a row for each field in which the specs differ, by its path. Systems are matched by name."""
     columns = [dict(_settings(spec)) for spec in specs]
-    rows = []
-    for path in dict.fromkeys(path for column in columns for path in column):
+    rows: list[Row] = []
+    for path in dict.fromkeys(chain.from_iterable(columns)):
         values = [column.get(path, NOT_SET) for column in columns]
         if any(value != values[0] for value in values):
-            rows.append(Row(_called_by(path), tuple(Cell(_shown(each)) for each in _only_changed(values))))
+            rows.append(Row(_called_by(path), tuple(Cell(_shown(value)) for value in _only_changed(values))))
     return rows
 
 
 def differences(verdicts: Sequence[VerdictDocument]) -> tuple[list[Row], list[Row]]:
-    """All that differs in how the runs were made, and the few of these rows that say most."""
-    around = surrounding_rows(verdicts)
+    """Returns all rows in which the runs' setups differ, and the few of them that say most."""
+    surroundings = surrounding_rows(verdicts)
     settings = setting_rows([verdict.settings for verdict in verdicts])
-    telling = [row for row in settings if not row.name.startswith(_NOT_BRIEF)] or settings
+    significant = [row for row in settings if not row.name.startswith(_NOT_BRIEF)] or settings
     if len({verdict.scenario for verdict in verdicts}) > 1:
         # Their names say more than the many fields that only one of them has.
-        return [*around, *settings], around[:1]
-    return [*around, *settings], [*telling, *around][:BRIEF]
+        return [*surroundings, *settings], surroundings[:1]
+    return [*surroundings, *settings], [*significant, *surroundings][:BRIEF]
 
 
 def _settings(spec: Any) -> Iterator[tuple[str, Any]]:
@@ -152,15 +163,19 @@ def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
 
 def _only_changed(values: Sequence[Any]) -> Sequence[Any]:
     """Reduces multi-line texts, such as a server's configuration, to the lines that not all of them have."""
-    if not all(isinstance(each, str) for each in values) or not any("\n" in each for each in values):
+    if not all(isinstance(value, str) for value in values) or not any("\n" in value for value in values):
         return values
-    texts = [each.splitlines() for each in values]
+    texts = [value.splitlines() for value in values]
     common = set(texts[0]).intersection(*texts)
-    return ["; ".join(line for line in lines if line not in common) or NOT_SET for lines in texts]
+    reduced: list[str] = []
+    for lines in texts:
+        changed = [line for line in lines if line not in common]
+        reduced.append("; ".join(changed) or NOT_SET)
+    return reduced
 
 
 def _called_by(path: str) -> str:
-    """A system's own fields go by its name: `demo.preVote`."""
+    """Shortens the path of a system's own field to the system's name and the field: `demo.preVote`."""
     system, spec, field = path.removeprefix("systems[").partition("].spec.")
     return f"{system}.{field}" if spec and path.startswith("systems[") else path
 

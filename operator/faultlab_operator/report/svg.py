@@ -11,9 +11,10 @@ from markupsafe import Markup, escape
 
 
 def element(tag: str, *children: str, **attributes: object) -> Markup:
-    """`class_` becomes class, other underscores hyphens; None leaves an attribute out.
+    """Returns an SVG element. Children that are not elements themselves are escaped as text.
 
-    Children that are not elements themselves are text.
+    The attribute `class_` becomes `class`, other underscores become hyphens, and None leaves an attribute
+    out.
     """
     inner = "".join(map(escape, children))
     attrs = "".join(
@@ -30,7 +31,7 @@ def _text(value: object) -> str:
 
 @dataclass(frozen=True)
 class Linear:
-    """Values between `low` and `high` onto pixels between `start` and `end`."""
+    """Maps values between `low` and `high` to pixels between `start` and `end`."""
 
     low: float
     high: float
@@ -43,7 +44,7 @@ class Linear:
 
 
 def ticks(low: float, high: float, about: int) -> list[float]:
-    """Returns roughly `about` round numbers within the range."""
+    """Returns roughly `approximate_count` round numbers within the range."""
     span = high - low
     if span <= 0:
         return [low]
@@ -55,11 +56,13 @@ def ticks(low: float, high: float, about: int) -> list[float]:
 
 
 def polyline(points: Sequence[tuple[float, float]], class_: str) -> str:
+    """Returns a path through the points, or an empty string without any."""
     path = " L".join(f"{_text(x)},{_text(y)}" for x, y in points)
     return element("path", d=f"M{path}", class_=class_) if points else ""
 
 
 def area(upper: Sequence[tuple[float, float]], lower: Sequence[tuple[float, float]], class_: str) -> str:
+    """Returns the filled area between two lines, or an empty string without any points."""
     points = [*upper, *reversed(lower)]
     if not points:
         return ""

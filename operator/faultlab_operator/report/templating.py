@@ -10,8 +10,8 @@ from faultlab_operator.common import formatting
 
 @functools.cache
 def environment(package: str) -> Environment:
-    """The templates in the folder `templates` of a package."""
-    made = Environment(
+    """Returns the Jinja environment for the folder `templates` of a package."""
+    jinja = Environment(
         loader=PackageLoader(package),
         autoescape=True,
         undefined=StrictUndefined,
@@ -19,13 +19,13 @@ def environment(package: str) -> Environment:
         lstrip_blocks=True,
         auto_reload=False,
     )
-    made.filters.update(
+    jinja.filters.update(
         byte_size=formatting.byte_size,
         milliseconds=formatting.milliseconds,
         number=formatting.number,
         quantity=formatting.quantity,
     )
-    return made
+    return jinja
 
 
 def render(template: str, **values: object) -> Markup:

@@ -36,7 +36,7 @@ class Band:
 
 @dataclass(frozen=True)
 class Mark:
-    """A moment at which somebody was elected."""
+    """The time of an election."""
 
     at_s: float
     label: str
@@ -51,10 +51,10 @@ class TimeAxis:
     bands: tuple[Band, ...]
     marks: tuple[Mark, ...]
     zero_s: float = 0.0
-    """Where the axis begins to count, and what it says that is."""
+    """The time at which the axis shows 0. `zero` says what happened then."""
     zero: str = "the clients were started"
     left: int = LEFT
-    """Room for the labels beside the charts, in pixels; see `room_for`."""
+    """The room for the labels beside the charts, in pixels. See `compute_left_margin`."""
 
     @property
     def x(self) -> Linear:
@@ -76,18 +76,21 @@ def chart(
     named: bool,
     **attributes: object,
 ) -> Markup:
-    """A whole chart: `back` lies under the fault's band, `body` above it; with `named`, who and what."""
-    below = height - BOTTOM
+    """Draws a whole chart with its time axis. `back` lies under the faults' bands, and `body` above them.
+
+    `with_labels` adds the labels of the bands and of the elections.
+    """
+    bottom = height - BOTTOM
     above = headroom(time_axis) if named else 0
     drawing = element(
         "svg",
         element("title", title),
         *back,
-        *_bands(time_axis, below),
+        *_bands(time_axis, bottom),
         *(_band_labels(time_axis) if named else ()),
         *body,
-        *_marks(time_axis, below, named=named),
-        *_time_axis(time_axis, below),
+        *_marks(time_axis, bottom, named=named),
+        *_time_axis(time_axis, bottom),
         class_="chart",
         viewBox=f"0 {-above} {WIDTH} {height + above}",
         role="img",
@@ -97,13 +100,13 @@ def chart(
 
 
 def headroom(time_axis: TimeAxis) -> int:
-    """How far a chart grows upwards for further rows of its bands' labels."""
+    """Returns how far a chart grows upwards for further rows of its bands' labels."""
     return BAND_ROW_HEIGHT * max((label.row for label in _placed_labels(time_axis)), default=0)
 
 
 def value_axis(time_axis: TimeAxis, places: Sequence[tuple[float, str]], unit: str) -> list[Markup]:
-    """Lines across with their labels; `places` are (y, label)."""
-    lines = []
+    """Draws the horizontal grid lines and the unit. `labels` are pairs of a y coordinate and a text."""
+    lines: list[Markup] = []
     for y, label in places:
         lines.append(element("line", class_="grid", x1=time_axis.left, x2=WIDTH - RIGHT, y1=y, y2=y))
         lines.append(element("text", label, class_="tick", x=time_axis.left - 8, y=y + 4, text_anchor="end"))
@@ -112,14 +115,14 @@ def value_axis(time_axis: TimeAxis, places: Sequence[tuple[float, str]], unit: s
 
 
 def _time_axis(time_axis: TimeAxis, below: float) -> list[Markup]:
-    parts = [element("line", class_="axis", x1=time_axis.left, x2=WIDTH - RIGHT, y1=below, y2=below)]
+    elements = [element("line", class_="axis", x1=time_axis.left, x2=WIDTH - RIGHT, y1=below, y2=below)]
     for value in ticks(time_axis.start_s - time_axis.zero_s, time_axis.end_s - time_axis.zero_s, 12):
         x = time_axis.x(value + time_axis.zero_s)
-        parts.append(element("line", class_="axis", x1=x, x2=x, y1=below, y2=below + 5))
-        parts.append(element("text", f"{value:g}", class_="tick", x=x, y=below + 18, text_anchor="middle"))
+        elements.append(element("line", class_="axis", x1=x, x2=x, y1=below, y2=below + 5))
+        elements.append(element("text", f"{value:g}", class_="tick", x=x, y=below + 18, text_anchor="middle"))
     label = f"seconds since {time_axis.zero}"
-    parts.append(element("text", label, class_="unit", x=WIDTH - RIGHT, y=below + 31, text_anchor="end"))
-    return parts
+    elements.append(element("text", label, class_="unit", x=WIDTH - RIGHT, y=below + 31, text_anchor="end"))
+    return elements
 
 
 class _Span(NamedTuple):
@@ -134,13 +137,13 @@ class _Label(NamedTuple):
     span: _Span
     text: str
     row: int
-    """0 is next to the chart."""
+    """The row above the chart. 0 is next to it."""
     at_end: bool
     """Whether the text ends where its band does, because there is no room to begin with it."""
 
 
 def _spans(time_axis: TimeAxis) -> list[_Span]:
-    spans = []
+    spans: list[_Span] = []
     for band in time_axis.bands:
         start_s, end_s = max(band.start_s, time_axis.start_s), min(band.end_s, time_axis.end_s)
         if start_s < end_s:
@@ -164,8 +167,8 @@ def _bands(time_axis: TimeAxis, below: float) -> list[Markup]:
 
 
 def _placed_labels(time_axis: TimeAxis) -> list[_Label]:
-    """A label never moves away from its band: where another one is in the way, it goes up a row."""
-    labels = []
+    """Assigns each band's label to a row. A label stays at its band, and goes up if another is in the way."""
+    labels: list[_Label] = []
     free_from = [UNIT_WIDTH] + [0.0] * (BAND_ROWS - 1)
     for span in _spans(time_axis):
         text = shorten(span.label, MAX_LABEL, placeholder=" …", break_on_hyphens=False)
@@ -181,25 +184,25 @@ def _placed_labels(time_axis: TimeAxis) -> list[_Label]:
 
 
 def _band_labels(time_axis: TimeAxis) -> list[Markup]:
-    """Each label is underlined for exactly the time of its fault, which tells overlapping bands apart."""
-    parts = []
+    """Draws the bands' labels, each underlined for the time of its fault to tell overlapping bands apart."""
+    elements: list[Markup] = []
     for span, text, row, at_end in _placed_labels(time_axis):
         y = TOP - 3 - BAND_ROW_HEIGHT * row
         x, anchor = (span.right, "end") if at_end else (span.left, "start")
-        parts.append(element("line", class_="band-span", x1=span.left, x2=span.right, y1=y, y2=y))
-        parts.append(element("text", text, class_="band-label", x=x, y=y - 5, text_anchor=anchor))
-    return parts
+        elements.append(element("line", class_="band-span", x1=span.left, x2=span.right, y1=y, y2=y))
+        elements.append(element("text", text, class_="band-label", x=x, y=y - 5, text_anchor=anchor))
+    return elements
 
 
 def _marks(time_axis: TimeAxis, below: float, *, named: bool) -> list[str]:
-    """Labels that would overlap go one line lower, as far as there is room."""
-    parts: list[str] = []
+    """Draws a line for each election. Labels that would overlap go one row lower, as far as there is room."""
+    elements: list[str] = []
     free_from = [0.0] * LABEL_ROWS
-    for mark in sorted(time_axis.marks, key=lambda each: each.at_s):
+    for mark in sorted(time_axis.marks, key=lambda mark: mark.at_s):
         if not time_axis.start_s <= mark.at_s <= time_axis.end_s:
             continue
         x = time_axis.x(mark.at_s)
-        parts.append(element("line", class_="mark", x1=x, x2=x, y1=TOP, y2=below))
+        elements.append(element("line", class_="mark", x1=x, x2=x, y1=TOP, y2=below))
         width = LETTER * len(mark.label)
         fits = x + width < WIDTH - RIGHT
         left = x if fits else x - width
@@ -207,7 +210,7 @@ def _marks(time_axis: TimeAxis, below: float, *, named: bool) -> list[str]:
         if not named or row is None:
             continue
         free_from[row] = left + width + 12
-        place = {"x": x + 5 if fits else x - 5, "y": TOP + 12 + 15 * row}
+        position = {"x": x + 5 if fits else x - 5, "y": TOP + 12 + 15 * row}
         anchor = "start" if fits else "end"
-        parts.append(element("text", mark.label, class_="mark-label", text_anchor=anchor, **place))
-    return parts
+        elements.append(element("text", mark.label, class_="mark-label", text_anchor=anchor, **position))
+    return elements

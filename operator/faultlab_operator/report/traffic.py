@@ -9,21 +9,26 @@ from faultlab_operator.common.formatting import percent
 from faultlab_operator.common.workloads import MAX_NAMED
 
 MOST_TABLES: Final = 8
-"""verdict.json has the figures of all faults."""
+"""The limit on tables. verdict.json has the figures of all faults."""
 _HEADS: Final = ("pod", "share", "work before", "work during", "unclear", "chatter")
 
 
 def traffic_tables(verdict: VerdictDocument) -> Iterator[TableRecord]:
-    """One for each fault. That of a store is folded unless it explains a doubt: all its members are busy."""
-    measured = [each for each in verdict.traffic if each.pods]
-    measured.sort(key=lambda each: each.met == "work")
-    for index, each in enumerate(measured[:MOST_TABLES]):
+    """Yields a table of the pods' traffic for each fault.
+
+    A store's table is folded unless it explains a doubt, because all members of a store are busy.
+    """
+    measured = [traffic for traffic in verdict.traffic if traffic.pods]
+    measured.sort(key=lambda traffic: traffic.met == "work")
+    for index, traffic in enumerate(measured[:MOST_TABLES]):
         title = (
-            "Traffic, in messages" if len(verdict.faults) == 1 else f"Traffic and {each.fault}, in messages"
+            "Traffic, in messages"
+            if len(verdict.faults) == 1
+            else f"Traffic and {traffic.fault}, in messages"
         )
-        matters = verdict.service is not None or each.met in ("nothing", "startUp", "unclear")
-        folded = index > 0 or not matters or len(each.pods) > MAX_NAMED
-        yield TableRecord(title, _HEADS, tuple(_row(pod, each) for pod in each.pods), folded)
+        matters = verdict.service is not None or traffic.met in ("nothing", "startUp", "unclear")
+        folded = index > 0 or not matters or len(traffic.pods) > MAX_NAMED
+        yield TableRecord(title, _HEADS, tuple(_row(pod, traffic) for pod in traffic.pods), folded)
 
 
 def _row(pod: PodTraffic, traffic: FaultTraffic) -> tuple[str, ...]:

@@ -7,13 +7,16 @@ import msgspec
 from faultlab.history.limits import too_deep
 
 MAX_DEPTH: Final = 128
-"""A manifest may have 100 levels and a record wraps it. Much more would overflow the stack of any reader."""
+"""The nesting limit.
+
+A manifest may have 100 levels and a record wraps it. Much more would overflow the stack of any reader.
+"""
 
 _Shape = TypeVar("_Shape")
 
 
 def decode_stored(content: bytes, shape: type[_Shape]) -> _Shape:
-    """Raises msgspec.DecodeError, whatever is wrong with the content."""
+    """Decodes JSON into the type `shape`. Raises msgspec.DecodeError, whatever is wrong with the content."""
     if too_deep(content, MAX_DEPTH):
         raise msgspec.DecodeError(f"it is nested deeper than the limit of {MAX_DEPTH} levels")
     try:

@@ -142,32 +142,41 @@ def has_private_files(directory: Path) -> bool:
 
 
 def read_logs(directory: Path) -> Logs:
-    """Returns an empty record if the file is missing. Raises RecordError if it is damaged."""
+    """Reads `logs.json`.
+
+    Returns an empty record if it is missing, and raises RecordError if it is damaged.
+    """
     return _read(directory / LOGS_FILE, Logs)
 
 
 def read_containers(directory: Path) -> Containers:
-    """Returns an empty record if the file is missing. Raises RecordError if it is damaged."""
+    """Reads `containers.json`.
+
+    Returns an empty record if it is missing, and raises RecordError if it is damaged.
+    """
     return _read(directory / CONTAINERS_FILE, Containers)
 
 
 def read_responses(directory: Path) -> ErrorResponses:
-    """Returns an empty record if the file is missing. Raises RecordError if it is damaged."""
+    """Reads `responses.json`.
+
+    Returns an empty record if it is missing, and raises RecordError if it is damaged.
+    """
     return _read(directory / RESPONSES_FILE, ErrorResponses)
 
 
 def write_logs(directory: Path, logs: Logs) -> None:
-    """Replaces the file atomically. Raises OSError."""
+    """Replaces `logs.json` atomically. Raises OSError."""
     _write(directory / LOGS_FILE, logs)
 
 
 def write_containers(directory: Path, containers: Containers) -> None:
-    """Replaces the file atomically. Raises OSError."""
+    """Replaces `containers.json` atomically. Raises OSError."""
     _write(directory / CONTAINERS_FILE, containers)
 
 
 def write_responses(directory: Path, responses: ErrorResponses) -> None:
-    """Replaces the file atomically. Raises OSError."""
+    """Replaces `responses.json` atomically. Raises OSError."""
     _write(directory / RESPONSES_FILE, responses)
 
 

@@ -1,4 +1,4 @@
-"""The errors about a run's record and spec. One tree, so that callers may catch the whole of it."""
+"""The errors about a run's record and spec. They share a base class, so that callers can catch them all."""
 
 
 class ScenarioError(Exception):
@@ -6,8 +6,11 @@ class ScenarioError(Exception):
 
 
 class RecordError(ScenarioError):
-    """A run's directory does not hold what the judge needs: names the file and what was expected."""
+    """A run's directory lacks what the judge needs. The message names the file and what was expected."""
 
 
 class SpecError(ScenarioError):
-    """A scenario's spec asks for what cannot be done: names the field and what to write instead."""
+    """A scenario's spec asks for something impossible.
+
+    The message names the field and what to write instead.
+    """

@@ -80,7 +80,7 @@ class Quote(NamedTuple):
 
 
 def write_lead(directory: Path, lead: Lead | None) -> None:
-    """Replaces the file atomically, or removes it if there is no lead. Raises OSError."""
+    """Replaces `lead.json` atomically, or removes it if there is no lead. Raises OSError."""
     if lead is None:
         (directory / LEAD_FILE).unlink(missing_ok=True)
     else:
@@ -100,13 +100,15 @@ def read_quotes(directory: Path, verdict: VerdictDocument) -> list[Quote]:
 
 def quote_lead(lead: Lead) -> list[Quote]:
     """Returns the parts of a lead, the most useful first."""
-    quotes = []
+    quotes: list[Quote] = []
     for error in lead.errors:
         location = [format_frame(error.frame)] if error.frame else []
         caveat = "" if error.timing == "beforeExit" else " (a lead, not proof)"
         quotes.append(Quote("Lead", _shorten(error.message), (*location, describe_origin(error) + caveat)))
-    if ended := lead.termination:
-        quotes.append(Quote("Ended", f"{ended.pod} ({ended.container}) {describe_termination(ended)}"))
+    if termination := lead.termination:
+        quotes.append(
+            Quote("Ended", f"{termination.pod} ({termination.container}) {describe_termination(termination)}")
+        )
     if response := lead.response:
         quotes.append(Quote("Body", _shorten(f"{response.endpoint} ({response.status}): {response.body}")))
     if lead.withheld_logs:
@@ -116,7 +118,7 @@ def quote_lead(lead: Lead) -> list[Quote]:
 
 def format_quotes(quotes: list[Quote]) -> list[str]:
     """Returns the quotes as unescaped lines of plain text."""
-    lines = []
+    lines: list[str] = []
     for quote in quotes:
         lines += [f"{quote.label}: {quote.text}", *(f"  {detail}" for detail in quote.details)]
     return lines
@@ -140,7 +142,7 @@ def describe_origin(error: LoggedError) -> str:
 
 
 def describe_termination(termination: Termination) -> str:
-    """Returns a predicate such as `ran out of memory (exit code 137, SIGKILL)`."""
+    """Describes how a container ended, such as `ran out of memory (exit code 137, SIGKILL)`."""
     grace = "" if termination.grace_period_s is None else f" of {termination.grace_period_s} s"
     cause = {
         "exited": "stopped when its pod was removed" if termination.pod_removed else "exited",

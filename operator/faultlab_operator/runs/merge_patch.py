@@ -5,7 +5,7 @@ from typing import Any
 
 
 def merged(document: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]:
-    """The document with the patch applied."""
+    """Returns a copy of the document with the patch applied."""
     result = {**document, **patch}
     for field, value in patch.items():
         if isinstance(value, Mapping):

@@ -7,11 +7,11 @@ import msgspec
 
 
 class EndpointsChange(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """The endpoints from this moment until the next change."""
+    """A Service's endpoints from `time_ns` until the next change."""
 
     time_ns: int
     ready: int | None
-    """None while they could not be read."""
+    """The number of ready pods. None while the endpoints could not be read."""
     draining: int = 0
     """Pods that are not ready, but may get connections.
 
@@ -29,21 +29,21 @@ class EndpointsRecord(msgspec.Struct, frozen=True, rename="camel"):
     service: str
     changes: tuple[EndpointsChange, ...] = ()
     error: str = ""
-    """Why the latest reading that failed did so."""
+    """The error of the most recent reading that failed."""
 
 
 class Restart(msgspec.Struct, frozen=True, rename="camel"):
     """A container that ended in a pod that stayed, so that the kubelet starts it again."""
 
     time_ns: int
-    """When that was first seen."""
+    """When the container's end was first observed."""
     pod: str
     container: str
     exit_code: int | None = None
     reason: str = ""
-    """As Kubernetes gives it, such as OOMKilled."""
+    """The reason that Kubernetes gives, such as OOMKilled."""
     has_liveness_probe: bool = False
-    """A container's status does not say whether that probe ended it."""
+    """Whether the container has a liveness probe. Its status does not say whether that probe ended it."""
 
 
 class RestartsRecord(msgspec.Struct, frozen=True, rename="camel"):

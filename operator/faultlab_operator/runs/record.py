@@ -54,14 +54,17 @@ ARTIFACTS = (
     *LOCUST_FILES,
     LOG_FILE,
 )
-"""The files that a run's outside may fetch, in the order in which a person wants them."""
+"""The files of a run that can be downloaded, the most useful first."""
 
 ABORTED = "the run was aborted"
-"""How the reason of a run begins that met one of its `abortWhen` conditions."""
+"""The prefix of the reason that is recorded when a run meets one of its `abortWhen` conditions."""
 
 
 def sends_requests(load: Mapping[str, Any], system: Mapping[str, Any]) -> bool:
-    """Whether the history of this load on this system (both specs) has requests, not reads and writes."""
+    """Returns whether this load's history consists of requests to a service, rather than reads and writes.
+
+    `load` and `system` are both specs.
+    """
     return bool(load.get("locustfile")) or system.get("speaks") in SERVICE_PROTOCOLS
 
 
@@ -74,11 +77,17 @@ class CpuReading(msgspec.Struct, frozen=True, array_like=True):
     own_s: float
     outside_s: float
     scheduling_delay_ms: float = 0.0
-    """Not a total: the median pod's mean wait for a CPU since the reading before. 0 if not measured."""
+    """The median pod's mean wait for a CPU since the previous reading. Not a total. 0 if not measured."""
     queued_share: float | None = None
-    """Not a total: the pods' summed waits for a CPU, as a share of that time. None if not measured."""
+    """The pods' summed waits for a CPU, as a share of the time since the previous reading.
+
+    None if not measured.
+    """
     cpu_bound_pods: tuple[str, ...] | None = None
-    """The pods that wanted a CPU for nearly all of that time, and often waited. None if not measured."""
+    """The pods that wanted a CPU nearly all the time since the previous reading, and often had to wait.
+
+    None if not measured.
+    """
 
 
 class MachineCpu(msgspec.Struct, frozen=True):
@@ -102,15 +111,21 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     phases: tuple[PhaseRecord, ...] = ()
     faults: tuple[FaultRecord, ...] = ()
     members: dict[str, tuple[str, ...]] = {}
-    """The members of each system, by its name; systems of one name and different kinds are KIND/NAME here."""
+    """The members of each system, by its name. Systems that share a name but differ in kind use KIND/NAME."""
     passing: dict[str, tuple[str, ...]] = {}
     """The members observed for only part of the run, by system."""
     kinds: dict[str, str] = {}
-    """The kind of each system, by the same; empty in records of the first release: see `kinds_of_systems`."""
+    """The kind of each system, keyed like `members`.
+
+    Empty in records of the first release: see `kinds_of_systems`.
+    """
     existing: tuple[str, ...] = ()
-    """Systems that were there before the run, and were left standing."""
+    """The systems that existed before the run, and that it did not delete."""
     client_sides: dict[str, tuple[tuple[str, ...], ...]] = {}
-    """By fault: the sets of members that clients were to reach while it lasted, each a side of the cut."""
+    """The sets of members that clients were meant to reach during each fault.
+
+    Each set is one side of the cut.
+    """
     reasons: tuple[str, ...] = ()
     """Why the run does not count, as far as the operator saw it; empty when all went well."""
     load_started_at: str | None = None
@@ -131,9 +146,9 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     traffic: tuple[FaultTraffic, ...] = ()
     """See `VerdictDocument.traffic`."""
     calls: tuple[CallsRecord, ...] = ()
-    """One for each HTTP fault of the timeline."""
+    """The record of calls of each HTTP fault of the timeline."""
     workloads: dict[str, str] = {}
-    """The name of each member's workload, where the lab did not make the member."""
+    """The name of each member's workload, for members that the lab did not create."""
     sticky: tuple[str, ...] = ()
     """The members behind the loaded Service at the end, if it keeps each client on one of them."""
     crashes: tuple[Crash, ...] = ()
@@ -160,7 +175,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
     @property
     def kinds_of_systems(self) -> dict[str, str]:
-        """`kinds`; where it is empty, as the scenario's spec has them."""
+        """The kind of each system. Falls back on the scenario's spec if `kinds` is empty."""
         return self.kinds or {
             str((manifest.get("metadata") or {}).get("name")): str(manifest.get("kind"))
             for manifest in self.spec.get("systems") or ()
@@ -168,7 +183,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
     @property
     def has_load(self) -> bool:
-        """Whether the history is a load's; else the systems' own clients wrote it."""
+        """Whether a load wrote the history. Otherwise the systems' own clients wrote it."""
         return bool(self.spec.get("load"))
 
     @property
@@ -178,7 +193,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
     @property
     def workload(self) -> str:
-        """That of the user's own client; empty for other loads."""
+        """The workload of the user's own client. Empty for other loads."""
         return self.scenario_spec.load.workload or ""
 
     @property
@@ -188,7 +203,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
     @property
     def under_load(self) -> str:
-        """The system that the load was for, as `members` name it; empty without a load."""
+        """The key in `members` of the system that the load was sent to. Empty without a load."""
         if not self.has_load:
             return ""
         system = self.spec["load"].get("system") or {}
@@ -196,7 +211,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
         return name if name in self.members else f"{system.get('kind')}/{name}"
 
     def settings_of(self, system: str) -> dict[str, Any]:
-        """The system's spec as it ran; empty where the record does not have it."""
+        """Returns the system's spec as it ran, or an empty dict if the record does not have it."""
         name, kind = system.rpartition("/")[2], self.kinds_of_systems.get(system, "")
         for manifest in self.spec.get("systems") or ():
             if (manifest.get("metadata") or {}).get("name") == name and kind in ("", manifest.get("kind")):
@@ -205,7 +220,10 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
     @property
     def weak_reads(self) -> str:
-        """The setting by which reads may be stale, as it is written; empty where they must not."""
+        """The setting that allows stale reads, as a manifest would write it.
+
+        Empty if reads must not be stale.
+        """
         if (self.spec.get("load") or {}).get("reads") == "serializable":
             return "reads: serializable"
         system = SYSTEMS.get(self.kinds_of_systems.get(self.under_load, ""))
@@ -234,7 +252,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
     @property
     def glossary(self) -> Sequence[tuple[str, str, str]]:
-        """The own terms of the system under load."""
+        """The glossary entries that are specific to the system under load."""
         system = SYSTEMS.get(self.kinds_of_systems.get(self.under_load, ""))
         return () if system is None else system.display.glossary
 
@@ -250,7 +268,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
 
 
 def write_record(directory: Path, record: RunRecord) -> None:
-    """Writes `run.json`, whole or not at all."""
+    """Writes `run.json` atomically."""
     replace_file(directory / RUN_FILE, msgspec.json.format(msgspec.json.encode(record), indent=2))
 
 
@@ -259,11 +277,12 @@ def without_secrets(record: RunRecord, secrets: Secrets) -> RunRecord:
     return msgspec.structs.replace(
         record,
         spec=secrets.masked(record.spec),
-        faults=tuple(_fault_without_secrets(each, secrets) for each in record.faults),
+        faults=tuple(_fault_without_secrets(fault, secrets) for fault in record.faults),
         calls=tuple(
-            msgspec.structs.replace(each, calls=secrets.masker.mask(each.calls)) for each in record.calls
+            msgspec.structs.replace(calls_record, calls=secrets.masker.mask(calls_record.calls))
+            for calls_record in record.calls
         ),
-        not_serving={member: secrets.masker.mask(why) for member, why in record.not_serving.items()},
+        not_serving={member: secrets.masker.mask(reason) for member, reason in record.not_serving.items()},
         reasons=tuple(dict.fromkeys(map(secrets.masker.mask, record.reasons))),
     )
 
@@ -273,29 +292,30 @@ def _fault_without_secrets(fault: FaultRecord, secrets: Secrets) -> FaultRecord:
     fault = replace(fault, spec=secrets.masked(fault.spec))
     if fault.http is not None:
         fault = replace(fault, does=mask(fault.does))  # It has the path that was matched.
-    if not any(each.unfollowed for each in fault.power_failures):
+    if not any(failure.unfollowed for failure in fault.power_failures):
         return fault
     failures = []
-    for each in fault.power_failures:
-        files = tuple(replace(file, path=mask(file.path)) for file in each.unfollowed)
-        failures.append(replace(each, unfollowed=files))
+    for failure in fault.power_failures:
+        files = tuple(replace(file, path=mask(file.path)) for file in failure.unfollowed)
+        failures.append(replace(failure, unfollowed=files))
     return replace(
         fault, power_failures=tuple(failures), measured=mask(fault.measured), message=mask(fault.message)
     )
 
 
 def history_bytes(directory: Path) -> int:
-    """The size of the run's history; 0 if it has none."""
+    """Returns the size of the run's history, or 0 if it has none."""
     history = directory / HISTORY_FILE
     return history.stat().st_size if history.exists() else 0
 
 
 def _hint(directory: Path) -> str:
+    """Returns an addition to the error message for a directory that has a report but no `run.json`."""
     return " of a scenario. This one has its verdict: open report.html" * (directory / REPORT_FILE).exists()
 
 
 def read_record(directory: Path) -> RunRecord:
-    """Raises RecordError where there is no readable `run.json`."""
+    """Reads `run.json`. Raises RecordError if it is missing or damaged."""
     path = directory / RUN_FILE
     try:
         record = decode_stored(path.read_bytes(), RunRecord)
@@ -310,7 +330,7 @@ def read_record(directory: Path) -> RunRecord:
 
 
 def read_verdict(directory: Path) -> VerdictDocument | None:
-    """None if the run has no readable verdict."""
+    """Reads `verdict.json`. Returns None if it is missing or damaged."""
     try:
         return decode_stored((directory / VERDICT_FILE).read_bytes(), VerdictDocument)
     except (OSError, msgspec.DecodeError):
@@ -318,9 +338,10 @@ def read_verdict(directory: Path) -> VerdictDocument | None:
 
 
 def read_run_events(directory: Path) -> list[RunEvent]:
-    """The run's events in order; a torn last line (the operator was killed in it) is left out.
+    """Returns the run's events in order.
 
-    Raises RecordError where any other line is not an event.
+    An incomplete last line is skipped, because the operator may have been killed while writing it. Raises
+    RecordError if any other line is not an event.
     """
     path = directory / EVENTS_FILE
     return list(_events(path)) if path.exists() else []
@@ -340,13 +361,16 @@ def _events(path: Path) -> Iterator[RunEvent]:
 
 
 def replace_file(path: Path, content: bytes) -> None:
-    """A reader sees the old content or the new, never a part. Raises OSError, and leaves the old."""
-    beside = path.with_name(path.name + ".part")
+    """Replaces a file atomically, so that readers see either the old content or the new.
+
+    Raises OSError on failure, and leaves the old content in place.
+    """
+    temporary = path.with_name(path.name + ".part")
     try:
-        beside.write_bytes(content)
-        beside.replace(path)
+        temporary.write_bytes(content)
+        temporary.replace(path)
     except OSError:
-        beside.unlink(missing_ok=True)  # half a file on a full disk
+        temporary.unlink(missing_ok=True)  # half a file on a full disk
         raise
 
 

@@ -1,7 +1,7 @@
 """Numbers and deduplicates a run's events, and writes each to disk immediately.
 
-An operator that starts again hears the members' events again from their beginning; what the file already
-holds is recognised and dropped.
+A restarted operator receives the members' events again from the beginning. Events that the file already
+contains are recognised and dropped.
 """
 
 import errno
@@ -28,8 +28,10 @@ MAX_BYTES = 64 * 1024**2
 """The limits per run; further events are counted in `dropped`, which makes the run Inconclusive."""
 
 CHECKPOINTS_PER_HALVING = 5_000
-"""After each so many log checkpoints, only half as many are recorded. Their digests are chained, so a later
-checkpoint still shows a difference at an earlier index."""
+"""The share of log checkpoints that is recorded halves each time this many have been recorded.
+
+Their digests are chained, so a later checkpoint still shows a difference at an earlier index.
+"""
 
 _Identity = tuple[object, ...]
 
@@ -40,7 +42,10 @@ class Recorder:
     def __init__(self, directory: Path) -> None:
         self._path = directory / EVENTS_FILE
         self.trouble = ""
-        """Why events could not be written; empty when all were. What is not written is not in the run."""
+        """Why events could not be written, or empty if all were.
+
+        Unwritten events are missing from the run.
+        """
         known = read_run_events(directory)
         lines = _lines(known)
         self._bytes = len(lines)
@@ -62,7 +67,7 @@ class Recorder:
         self.masker = Masker()
         """Applied to each event's message."""
         self.load_start_ns: int | None = None
-        """Wall time of the history's 0, once it is known: events from then on carry their place on it."""
+        """The wall time of the history's 0, once it is known. Later events also get a time on that clock."""
 
     def add(
         self,
@@ -74,7 +79,11 @@ class Recorder:
         weight: Weight = "news",
         **fields: Any,
     ) -> RunEvent | None:
-        """Writes the event unless it is known, and returns it; `fields` are those of RunEvent."""
+        """Writes an event and returns it. Returns None if it is a duplicate, exceeds the limits or cannot be
+        written.
+
+        `fields` are further fields of RunEvent.
+        """
         start = self.load_start_ns
         event = RunEvent(
             id=self._next,
@@ -122,6 +131,7 @@ class Recorder:
         return self.add(source, type_, message, now, subject=subject)
 
     def add_member_event(self, event: MemberEvent) -> RunEvent | None:
+        """Writes a member's event as `add` does, but only a sample of the log checkpoints in long runs."""
         # Sampled by index, so that the checkpoints of different members can still be compared.
         one_in = 1 << self._checkpoints // CHECKPOINTS_PER_HALVING
         if event.type == "Applied" and zlib.crc32(str(event.index).encode()) % one_in:
@@ -145,7 +155,7 @@ class Recorder:
         )
 
     def place(self) -> None:
-        """Rewrites the file in the order of wall time, each event with its place on the history's clock."""
+        """Rewrites the file sorted by wall time, and gives each event its time on the history's clock."""
         directory = self._path.parent
         events = sorted(read_run_events(directory), key=lambda event: (wall_ns(event.wall_time), event.id))
         start = self.load_start_ns
@@ -171,12 +181,13 @@ class Recorder:
 
 
 def _identity(event: RunEvent) -> _Identity:
+    """Returns the key by which duplicates of an event are recognised."""
     # An event about a fault or the load is derived again and again, and its facts may change in between.
     has_fixed_facts = event.facts is not None and event.source not in ("fault", "load")
-    about = msgspec.json.encode(event.facts).decode() if has_fixed_facts else event.detail
+    content = msgspec.json.encode(event.facts).decode() if has_fixed_facts else event.detail
     return (
         event.source, event.type, event.subject, event.wall_time, event.incarnation, event.term, event.index,
-        about, event.role, event.message if event.source == "scenario" else "",
+        content, event.role, event.message if event.source == "scenario" else "",
     )  # fmt: skip
 
 

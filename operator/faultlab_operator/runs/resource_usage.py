@@ -36,7 +36,7 @@ class Resource(Enum):
 
 
 class UsageSample(msgspec.Struct, frozen=True, array_like=True):
-    """The sums over a container's processes at one moment."""
+    """The sums over a container's processes at one point in time."""
 
     time_ns: _Unsigned
     memory_bytes: _Unsigned
@@ -93,7 +93,10 @@ class UsageRecord(msgspec.Struct, rename="camel"):
 
 
 def read_usage_record(directory: Path) -> UsageRecord:
-    """Returns an empty record if the run has no such file. Raises RecordError if the file is damaged."""
+    """Reads `resource-usage.json`.
+
+    Returns an empty record if it is missing, and raises RecordError if it is damaged.
+    """
     path = directory / USAGE_FILE
     try:
         return decode_stored(path.read_bytes(), UsageRecord)

@@ -42,12 +42,12 @@ class ExpectEntry(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
 
     @property
     def part(self) -> str | None:
-        """The part of a system, or the endpoint of a service, that it is about."""
+        """The component of a system, or the endpoint of a service, that the entry is about."""
         return self.of or self.endpoint
 
     @property
     def periods(self) -> tuple[str, ...]:
-        """The periods that it measures."""
+        """The periods that the entry measures."""
         return tuple(period for period in (self.during, self.relative_to) if period)
 
     def bound(self, field: str) -> str | None:
@@ -55,7 +55,7 @@ class ExpectEntry(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
         return {"atMost": self.at_most, "atLeast": self.at_least}[field]
 
     def with_only(self, field: str) -> "ExpectEntry":
-        """Returns the entry without the other one of `atMost` and `atLeast`."""
+        """Returns a copy that keeps only one bound: `field`, which is `atMost` or `atLeast`."""
         if field == "atMost":
             return msgspec.structs.replace(self, at_least=None)
         return msgspec.structs.replace(self, at_most=None)
@@ -170,19 +170,22 @@ class RecordedSpec(msgspec.Struct, frozen=True, rename="camel"):
 
 
 def read_spec(spec: Mapping[str, Any]) -> RecordedSpec:
-    """Raises msgspec.ValidationError if a field has the wrong type."""
+    """Converts a Scenario's spec to typed values.
+
+    Raises msgspec.ValidationError if a field has the wrong type.
+    """
     return msgspec.convert(_without_nulls(spec), RecordedSpec)
 
 
 def read_expect_entry(entry: Mapping[str, Any]) -> ExpectEntry:
-    """Raises msgspec.ValidationError if a field has the wrong type."""
+    """Converts an entry of `spec.expect`. Raises msgspec.ValidationError if a field has the wrong type."""
     return msgspec.convert(entry, ExpectEntry)
 
 
 def _without_nulls(node: Any) -> Any:
-    """In a manifest, a field that is null counts as left out."""
+    """Removes null fields recursively, because a manifest's null field counts as left out."""
     if isinstance(node, Mapping):
         return {name: _without_nulls(value) for name, value in node.items() if value is not None}
     if isinstance(node, list | tuple):
-        return [_without_nulls(item) for item in node]
+        return [_without_nulls(child) for child in node]
     return node

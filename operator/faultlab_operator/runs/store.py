@@ -1,8 +1,8 @@
-"""The artifact store: one directory a run under the operator's data directory, `runs/NAMESPACE/NAME/UID/`.
+"""The artifact store: one directory per run under the operator's data directory, `runs/NAMESPACE/NAME/UID/`.
 
-It holds what it holds on disk and remembers nothing, so runs outlive the operator, their Scenarios and
-their namespaces. Every method blocks on the disk: call them beside the operator's loop where it matters.
-What may stay is decided in `retention`.
+The store keeps all its state on disk, so runs outlive the operator, their Scenarios and their namespaces.
+Every method blocks on the disk, so call them outside the operator's event loop where latency matters.
+`retention` decides which runs are kept.
 """
 
 import logging
@@ -33,11 +33,14 @@ class StoredRun:
     path: Path
     summary: RunSummary
     size: int
-    """Bytes of all its files."""
+    """The total size of the directory's files, in bytes."""
 
 
 class RunStore:
-    """Runs by namespace, name and uid. Names must be Kubernetes' own: they become paths."""
+    """Stores runs by namespace, name and uid.
+
+    These must be valid Kubernetes names, because they become paths.
+    """
 
     def __init__(self, data_dir: Path) -> None:
         self._root = data_dir / "runs"
@@ -46,7 +49,10 @@ class RunStore:
         return self._root / namespace / name / uid
 
     def open(self, begun: RunSummary) -> Path:
-        """The run's directory, made with its summary if it is new. Raises StorageError if it cannot be."""
+        """Returns the run's directory. If the run is new, creates the directory and writes the summary.
+
+        Raises StorageError if that fails.
+        """
         path = self.path(begun.namespace, begun.name, begun.uid)
         try:
             if not (path / SUMMARY_FILE).exists():
@@ -57,7 +63,9 @@ class RunStore:
         return path
 
     def find(self, namespace: str, name: str, uid: str | None) -> StoredRun | None:
-        """The run of this uid; without one (the scenario is deleted) the newest of that name."""
+        """Returns the run with this uid, or the newest run of this name if `uid` is None (the Scenario is
+        deleted).
+        """
         if uid is not None:
             return _read_run(self.path(namespace, name, uid))
         return max(self._scan(f"{namespace}/{name}/*"), key=started, default=None)
@@ -66,16 +74,18 @@ class RunStore:
         return next(self._scan(f"*/*/{uid}"), None)
 
     def runs(self, namespace: str | None = None, name: str | None = None) -> list[StoredRun]:
-        """All runs, of a namespace or a name if given, oldest first."""
+        """Returns all runs, oldest first, optionally only those of one namespace or name."""
         return sorted(self._scan(f"{namespace or '*'}/{name or '*'}/*"), key=started)
 
     def settle(self, run: StoredRun, summary: RunSummary) -> None:
-        """Writes down how the run ended. Raises OSError."""
+        """Replaces the run's summary with one that says how the run ended. Raises OSError."""
         _write_summary(run.path, summary)
 
     def remove(self, run: StoredRun) -> None:
         """Deletes the run's files; failures are logged, and the next scan finds the rest again."""
-        shutil.rmtree(run.path, onerror=lambda _call, path, why: log.warning("removing %s: %s", path, why[1]))
+        shutil.rmtree(
+            run.path, onerror=lambda _call, path, exc_info: log.warning("removing %s: %s", path, exc_info[1])
+        )
         for parent in (run.path.parent, run.path.parent.parent):
             try:
                 parent.rmdir()
@@ -90,7 +100,7 @@ class RunStore:
 
 
 def started(run: StoredRun) -> tuple[str, str]:
-    """The order of runs: by start, and by uid where two began at once."""
+    """Returns the key that sorts runs by start time, and by uid if two began at once."""
     return run.summary.started_at, run.summary.uid
 
 
@@ -101,11 +111,11 @@ def _read_run(path: Path) -> StoredRun | None:
         for file in path.iterdir():
             if file.is_file():
                 sizes[file.name] = file.stat().st_size
-        changed = path.stat().st_mtime
+        modified_s = path.stat().st_mtime
     except OSError:
         return None
     files = {name: sizes[name] for name in ARTIFACTS if name in sizes}
-    summary = msgspec.structs.replace(_read_summary(path, changed), files=files)
+    summary = msgspec.structs.replace(_read_summary(path, modified_s), files=files)
     return StoredRun(path, summary, sum(sizes.values()))
 
 
@@ -114,9 +124,9 @@ def _read_summary(path: Path, changed: float) -> RunSummary:
     try:
         return decode_stored((path / SUMMARY_FILE).read_bytes(), RunSummary)
     except (OSError, msgspec.DecodeError):
-        moment = format_time(datetime.fromtimestamp(changed, UTC))
+        started_at = format_time(datetime.fromtimestamp(changed, UTC))
         namespace, name, uid = path.parts[-3:]
-        return RunSummary(namespace, name, uid, moment)
+        return RunSummary(namespace, name, uid, started_at)
 
 
 def _write_summary(path: Path, summary: RunSummary) -> None:

@@ -13,7 +13,10 @@ from faultlab_operator.services import Services
 
 
 async def _find(services: Services, key: Key) -> Mapping[str, Any] | None:
-    """Kubernetes' own kinds are not all in the cache."""
+    """Returns the object, or None.
+
+    Kubernetes' own kinds are read from the API server, as not all are cached.
+    """
     if not is_plain(key.kind):
         return services.cache.get(*key)
     try:
@@ -23,19 +26,18 @@ async def _find(services: Services, key: Key) -> Mapping[str, Any] | None:
 
 
 async def clean_up(services: Services, scenario: Scenario) -> bool:
-    """Deletes the load and the systems that are this scenario's; whether there were any. External systems
-    stay.
+    """Deletes the load and the systems that this scenario owns, and returns whether there were any.
 
-    Load first, so that it does not see its system go. Members' volumes go with their StatefulSet, by its
-    retention policy. Raises KubeError.
+    The load goes first, so that it does not see its system disappear. Members' volumes are deleted with their
+    StatefulSet, by its retention policy. External systems stay. Raises KubeError.
     """
     namespace = scenario.metadata.namespace
     names = [("LoadTest", load_name(scenario))]
     names += [(key.kind, key.name) for key in own_systems(scenario)]
-    found = False
+    has_deleted = False
     for kind, name in names:
         obj = await _find(services, Key(kind, namespace, name))
         if obj is not None and whose(obj, scenario, services.cache) == "ours":
-            found = True
+            has_deleted = True
             await services.kube.delete(kind, namespace, name, uid=obj["metadata"]["uid"])
-    return found
+    return has_deleted

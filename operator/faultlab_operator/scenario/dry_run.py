@@ -1,7 +1,7 @@
 """Validates a scenario before any of its resources is created.
 
-A Scenario holds the specs of other kinds, of which its own CRD knows little. So the API server is asked to
-take each resource that the run would create, by a dry run: what it says then is the refusal.
+A Scenario contains the specs of other kinds, of which its own CRD knows little. So each resource that the run
+would create is sent to the API server as a dry run, and the server's errors become the refusal.
 """
 
 import asyncio
@@ -44,9 +44,9 @@ from faultlab_operator.systems import SYSTEMS
 
 
 async def refusals(services: Services, scenario: Scenario, seed: int) -> tuple[str, ...]:
-    """Why the scenario cannot run, a sentence for each thing that is wrong; empty if it can.
+    """Returns a sentence for each reason why the scenario cannot run. Empty if it can.
 
-    Raises KubeError where the API server could not be asked.
+    Raises KubeError if the API server cannot be reached.
     """
     if problem := await _masked_values(services, scenario):
         return (problem,)
@@ -54,32 +54,40 @@ async def refusals(services: Services, scenario: Scenario, seed: int) -> tuple[s
     problems += [*unsupported_expectations(scenario, services.cache), *faults_without_targets(scenario)]
     problems += will_not_fit(scenario.spec, services.settings)
     problems += [*plan_errors(scenario.spec, seed), *_nemesis_errors(scenario, services.cache)]
-    found = await asyncio.gather(
+    results = await asyncio.gather(
         *(_missing(services, scenario, system) for system in external_systems(scenario)),
-        *(_tried(services, each) for each in (*everything(scenario, seed), *changed_manifests(scenario))),
+        *(
+            _tried(services, manifest)
+            for manifest in (*everything(scenario, seed), *changed_manifests(scenario))
+        ),
     )
-    return (*problems, *(each for each in found if each))
+    return (*problems, *filter(None, results))
 
 
 async def _masked_values(services: Services, scenario: Scenario) -> str:
     """Names the fields that have a placeholder which none of the load's Secrets replaces."""
     load, supplied = scenario.spec.load, None
-    if load is not None and (own := load.own_code) is not None and own.secrets:
+    if load is not None and (own_code := load.own_code) is not None and own_code.secrets:
         with suppress(CannotStart):  # The load reports what is wrong with a Secret.
-            supplied = await supplied_variables(services.kube, scenario.metadata.namespace, own.secrets)
+            supplied = await supplied_variables(services.kube, scenario.metadata.namespace, own_code.secrets)
     return await asyncio.to_thread(placeholder_problem, scenario.spec.wire(), from_secrets=supplied)
 
 
 def unsupported_expectations(scenario: Scenario, cache: Cache | None = None) -> list[str]:
-    """Reports the expectations that none of the scenario's systems supports. `cache` has the external
-    ones."""
+    """Returns a message for each expectation that the scenario's systems and load cannot decide.
+
+    `cache` has the external systems.
+    """
     own, parts = own_systems(scenario), list[str]()
     for key in systems_of(scenario):
         manifest = system_manifest(scenario, own[key]) if key in own else cache and cache.get(*key)
         with suppress(ValidationError):  # then the API server refuses it, and says more
             parts += SYSTEMS[key.kind].topology.parts(manifest) if manifest else ()
     kinds = [system.kind for system in systems_of(scenario)]
-    expect, has_load = [each.entry() for each in scenario.spec.expectations], scenario.spec.load is not None
+    expect, has_load = (
+        [expectation.entry() for expectation in scenario.spec.expectations],
+        scenario.spec.load is not None,
+    )
     errors = expectations.expectation_errors(expect, kinds, parts, has_load=has_load)
     errors += client_errors(scenario.spec, _spec_under_load(scenario, cache))
     errors += period_errors(expect, len(scenario.spec.timeline))
@@ -90,12 +98,12 @@ def _spec_under_load(scenario: Scenario, cache: Cache | None) -> Mapping[str, An
     key, own = loaded_system(scenario), own_systems(scenario)
     if key in own:
         return own[key].spec.wire()
-    found = cache.get(*key) if cache is not None and key is not None else None
-    return None if found is None else found.get("spec")
+    system = cache.get(*key) if cache is not None and key is not None else None
+    return None if system is None else system.get("spec")
 
 
 def faults_without_targets(scenario: Scenario) -> list[str]:
-    """Faults of which nobody can tell whom they are for."""
+    """Returns a message for each fault that names no system, in a scenario that has no default."""
     faults = [fault_manifest(scenario, index, "", 0) for index in range(len(scenario.spec.timeline))]
     return [
         f"timeline[{index}]: this scenario has no load and several systems, so the fault has to say which it "
@@ -116,7 +124,7 @@ def _nemesis_errors(scenario: Scenario, cache: Cache) -> list[str]:
 
 
 def _not_allowed(services: Services, scenario: Scenario) -> list[str]:
-    """Faults, and pods of any image, are only for namespaces that have been opened to them."""
+    """Returns an error if the scenario has faults or raw pods, and its namespace has not opted in."""
     if (
         scenario.spec.timeline
         or scenario.spec.nemesis
@@ -130,6 +138,7 @@ def _not_allowed(services: Services, scenario: Scenario) -> list[str]:
 
 
 async def _tried(services: Services, manifest: Mapping[str, Any]) -> str:
+    """Sends the manifest as a dry run, and returns why it was refused or an empty string."""
     try:
         await services.kube.try_out(manifest)
     except (Refused, NotFound) as error:
@@ -138,18 +147,18 @@ async def _tried(services: Services, manifest: Mapping[str, Any]) -> str:
 
 
 def describe_refusal(manifest: Mapping[str, Any], message: str) -> str:
-    """`message` is what an API server answered to this part of a scenario."""
+    """Formats the API server's `message` about a manifest that it refused."""
     return f"{manifest['kind']} {manifest['metadata']['name']} is refused: {message}"
 
 
 async def _missing(services: Services, scenario: Scenario, system: Key) -> str:
-    """A system that the scenario uses and does not create has to be there, and to stay."""
-    found = await services.kube.list(system.kind, system.namespace)  # a watch may be behind
-    staying = [each for each in found if whose(each, scenario, services.cache) != "leftover"]
-    there = [each["metadata"]["name"] for each in staying]
-    if system.name in there:
+    """Returns an error if an external system does not exist or is being deleted, and otherwise ""."""
+    objects = await services.kube.list(system.kind, system.namespace)  # a watch may be behind
+    staying = [obj for obj in objects if whose(obj, scenario, services.cache) != "leftover"]
+    names = [obj["metadata"]["name"] for obj in staying]
+    if system.name in names:
         return ""
-    instead = f", or name one that is there ({', '.join(there)})" if there else ""
+    instead = f", or name one that is there ({', '.join(names)})" if names else ""
     return (
         f"there is no {system.kind} {system.name} in namespace {system.namespace}: write its manifest in "
         f"systems{instead}"

@@ -1,6 +1,7 @@
 """A scenario's expectations: each is a named check, or an anomaly that must occur."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
 from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
@@ -43,7 +44,9 @@ CheckName = Annotated[str, OneOf(_checks)]
 AnomalyName = Annotated[str, OneOf(_anomalies)]
 
 _TIMES: Final = ["failover", "unavailability", RECOVERED]
-_NUMBERS: Final = sorted(name for system in SYSTEMS.values() for name in system.checks.decided_by(Measure))
+_NUMBERS: Final = sorted(
+    chain.from_iterable(system.checks.decided_by(Measure) for system in SYSTEMS.values())
+)
 """The names of the measures that systems provide."""
 _BOUNDED: Final = " and ".join(f"check: {name}" for name in (*_TIMES, *_NUMBERS))
 _NUMBER: Final = r"^[0-9]{1,6}([.][0-9]{1,6})?$"
@@ -61,7 +64,7 @@ PeriodName = Annotated[
 
 
 def _about(checks: Sequence[str]) -> str:
-    """CEL: whether the expectation is one of these checks, or the anomaly of one."""
+    """Returns a CEL expression: whether the expectation is one of these checks, or the anomaly of one."""
     anomalies = [anomaly for anomaly, check in BY_ANOMALY.items() if check in checks]
     return (
         f"(has(self.check) ? self.check in {list(checks)} : has(self.anomaly) && self.anomaly in {anomalies})"
@@ -73,7 +76,7 @@ _IN_TIME: Final = f"({_about(_TIMES)} || ({_about(['p99'])} && !has(self.relativ
 
 
 def has_duration_bounds(entry: Mapping[str, object]) -> bool:
-    """Whether the bounds of an unvalidated entry of `expect` are durations. Mirrors `_IN_TIME`."""
+    """Returns whether an unvalidated entry of `expect` has durations as bounds, like the CEL rule above."""
     check = entry.get("check") or BY_ANOMALY.get(str(entry.get("anomaly")))
     return check in _TIMES or (check == "p99" and not entry.get("relativeTo"))
 
@@ -240,11 +243,11 @@ class Expectation(Model):
     )
 
     def entry(self) -> ExpectEntry:
-        """Returns it in the form that the judge reads."""
+        """Returns the expectation in the form that the judge reads."""
         return read_expect_entry(self.wire())
 
 
 def default_expectations(*, has_faults: bool) -> list[Expectation]:
-    """What is expected of a service if its scenario does not say. A light load is enough to decide these."""
+    """Returns what is expected of a service whose scenario does not say. A light load can decide these."""
     errors = Expectation(check="errorRate", during="fault" if has_faults else "before", at_most="0.05")
     return [errors, Expectation(check=RECOVERED, at_most="10s")] if has_faults else [errors]

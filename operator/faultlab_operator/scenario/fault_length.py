@@ -31,8 +31,8 @@ def extended_duration(spec: ScenarioSpec, entry: TimelineEntry, seen: Observatio
     written, limit, rate = entry.fault.spec.duration, entry.extend_up_to, _current_rate(spec, seen)
     if written is None or limit is None or not rate or _has_fixed_schedule(spec):
         return None
-    wanted_s = ceil(EXTENSION_MARGIN * needed_operations(spec, seen.load) / rate)
-    duration = limit if wanted_s >= limit.seconds else Duration(f"{wanted_s}s")
+    needed_s = ceil(EXTENSION_MARGIN * needed_operations(spec, seen.load) / rate)
+    duration = limit if needed_s >= limit.seconds else Duration(f"{needed_s}s")
     return duration if duration.ms > written.ms else None
 
 
@@ -48,7 +48,7 @@ def extensions_s(scenario: str, spec: ScenarioSpec, seen: Observation) -> dict[s
     """Returns the time that was added to each extended fault so far, by the fault's name."""
     if not any(entry.extend_up_to for entry in spec.timeline):
         return {}
-    extensions = {}
+    extensions: dict[str, float] = {}
     for index, planned in enumerate(planned_faults(spec, seen.seed)):
         name = fault_name(scenario, index)
         if isinstance(planned, Scripted) and (added_s := extension_s(planned.entry, seen.faults.get(name))):
@@ -76,7 +76,7 @@ def describe_shortfall(spec: ScenarioSpec, index: int, seen: Observation) -> str
 
 
 def _has_fixed_schedule(spec: ScenarioSpec) -> bool:
-    """Whether something else happens at fixed times, which a longer fault would run into."""
+    """Returns whether something else happens at fixed times, which a longer fault would run into."""
     return bool(spec.changes) or (spec.load is not None and bool(spec.load.shape or spec.load.stop))
 
 

@@ -1,4 +1,4 @@
-"""The judge as a child process: the operator's loop, on which leases are renewed, never waits for it."""
+"""Runs the judge as a child process, so that the operator's event loop, which renews leases, never waits."""
 
 import asyncio
 import logging
@@ -15,11 +15,11 @@ GRACE_S = 15.0
 
 
 class JudgeProcess:
-    """One judge on one run's directory. It ends by itself; `close` kills it."""
+    """Runs the judge on one run's directory. The process ends by itself; `close` kills it."""
 
     def __init__(self, directory: Path, deadline_s: float, on_progress: Callable[[str], None]) -> None:
         self.error = ""
-        """Why it gave no verdict, and how to get one; empty while it runs and when it succeeded."""
+        """Why the judge gave no verdict, and how to get one. Empty while it runs and after it succeeded."""
         self._directory = directory
         self._timeout_s = deadline_s + GRACE_S
         self._on_progress = on_progress
@@ -38,6 +38,7 @@ class JudgeProcess:
             )
 
     async def _judge(self) -> str:
+        """Runs the process to its end, and returns why it failed or an empty string."""
         try:
             process = await asyncio.create_subprocess_exec(
                 *COMMAND,

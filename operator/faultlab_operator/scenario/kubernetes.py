@@ -1,4 +1,7 @@
-"""A scenario's World on Kubernetes: what the operator's cache and hubs show, what its client can do."""
+"""A scenario's `Environment` on Kubernetes.
+
+It observes the operator's cache and hubs, and acts by its client.
+"""
 
 import asyncio
 import contextlib
@@ -77,7 +80,7 @@ _WITH_LOAD = ("Setup", "WarmUp", "Fault", "Heal", "Settle", "FinalRead")
 
 
 class KubernetesWorld:
-    """One reconcile of one scenario."""
+    """The `Environment` for one reconcile of one scenario."""
 
     def __init__(self, services: Services, scenario: Scenario, run: OngoingRun, seed: int) -> None:
         self._services = services
@@ -106,7 +109,7 @@ class KubernetesWorld:
             run.diagnostics.observe(run.listening.found, faults.values())
         if scenario.status.phase == "WarmUp":
             run.note_standbys()
-        unready = run.unready(progress_of(scenario.status), (each.record for each in faults.values()))
+        unready = run.unready(progress_of(scenario.status), (fault.record for fault in faults.values()))
         run.usage.observe(progress_of(scenario.status), faults.values())
         self.seen = Observation(
             systems=await self._see_systems(),
@@ -119,9 +122,9 @@ class KubernetesWorld:
             recovered_for=None if run.recovery.problem else run.recovery.index,
             lagging=run.recovery.problem,
             awaits_members=self._observe_members(load, list(faults.values())),
-            starting=any(each.state == "starting" for each in unready),
+            starting=any(container.state == "starting" for container in unready),
             starved_start_s=measure_starved_start_s(
-                run.cpu.records(), (seen.record for seen in faults.values())
+                run.cpu.records(), (fault.record for fault in faults.values())
             ),
             last_requests=run.last_periods.count(
                 scenario.spec, progress_of(scenario.status), load.status, self._services.clock.now()
@@ -131,7 +134,7 @@ class KubernetesWorld:
             awaits_relays=run.relays.holds_load,
             awaits_chatter=scenario.status.phase == "Check"
             and run.judge is None
-            and run.awaits_chatter([each.record for each in faults.values()]),
+            and run.awaits_chatter([fault.record for fault in faults.values()]),
             awaited_chatter_s=run.traffic.waited_s,
             history_collected=run.history_collected,
             history_refused=run.history_refused,
@@ -157,7 +160,7 @@ class KubernetesWorld:
         return self.seen
 
     async def perform(self, action: Action) -> None:
-        """Raises what the API server or a pod answers; the state machine asks again."""
+        """Performs the action. Raises the error of the API server or a pod, and the state machine retries."""
         match action:
             case DryRun():
                 self._run.refusals = await refusals(self._services, self._scenario, self._seed)
@@ -270,22 +273,22 @@ class KubernetesWorld:
             await self._services.kube.patch(*key, patch)
 
     async def _heal(self, name: str) -> None:
-        found = (self._services.cache.get(kind, self._namespace, name) for kind in FAULTS)
-        obj = next((each for each in found if each is not None), None)
+        candidates = (self._services.cache.get(kind, self._namespace, name) for kind in FAULTS)
+        obj = next((candidate for candidate in candidates if candidate is not None), None)
         if obj is not None and whose(obj, self._scenario, self._services.cache) == "ours":
             # The uid protects a later run's fault of the same name.
             patch = {"metadata": {"uid": obj["metadata"]["uid"], "annotations": {HEAL_NOW: "now"}}}
             await self._services.kube.patch(obj["kind"], self._namespace, name, patch)
 
     async def _plain(self) -> dict[Key, observation.Plain]:
-        """The scenario's objects of Kubernetes' own kinds, polled until they are ready."""
+        """Returns the scenario's objects of Kubernetes' own kinds, which are polled until they are ready."""
         keys = [key for key in own_systems(self._scenario) if is_plain(key.kind)]
         if keys and ((self._scenario.status.phase or "Pending") in _UNTIL_UP or not self._run.plain):
-            found = await asyncio.gather(*(self._found(key) for key in keys))
+            objects = await asyncio.gather(*(self._found(key) for key in keys))
             label = {SCENARIO: self._scenario.metadata.name}
-            pods = await self._services.kube.list("Pod", self._namespace, label) if any(found) else []
+            pods = await self._services.kube.list("Pod", self._namespace, label) if any(objects) else []
             self._run.plain = {
-                key: observation.Plain(obj, pods) for key, obj in zip(keys, found, strict=True)
+                key: observation.Plain(obj, pods) for key, obj in zip(keys, objects, strict=True)
             }
         return self._run.plain
 
@@ -305,13 +308,14 @@ class KubernetesWorld:
             await self._services.kube.apply(manifest)
 
     async def _apply_ours(self, kind: str, manifest: dict[str, object]) -> None:
+        """Applies the manifest, unless a leftover of an earlier run has to be deleted first."""
         metadata = manifest["metadata"]
         assert isinstance(metadata, dict)
         if not await self._leftover_goes(kind, metadata["name"]):
             await self._services.kube.apply(manifest)
 
     async def _leftover_goes(self, kind: str, name: str) -> bool:
-        """Deletes leftovers of an earlier run; returns whether there are any."""
+        """Deletes the object if it is left over from an earlier run, and returns whether it was."""
         obj = self._services.cache.get(kind, self._namespace, name)
         if obj is None or whose(obj, self._scenario, self._services.cache) != "leftover":
             return False
@@ -328,7 +332,7 @@ class KubernetesWorld:
         run, status, path = self._run, self.seen.load.status, self._run.directory / HISTORY_FILE
         settings = self._services.settings
         operations = 0 if status is None else status.ok + status.fail + status.info
-        longest, timeout_s = longest_history(settings), transfer_timeout_s(operations)
+        max_bytes, timeout_s = longest_history(settings), transfer_timeout_s(operations)
         size = operations * BYTES_PER_OPERATION
         await asyncio.to_thread(make_room, RunStore(settings.data_dir), settings, size)
         with contextlib.suppress(KubeError):
@@ -336,12 +340,12 @@ class KubernetesWorld:
         await run.programs.ask(run.listening.found)
         try:
             if self._scenario.spec.load is None:
-                size, start_ns = await run.writers.fetch(path, timeout_s=timeout_s, longest=longest)
+                size, start_ns = await run.writers.fetch(path, timeout_s=timeout_s, longest=max_bytes)
                 run.load_started(start_ns)
             else:
                 name, hub = load_name(self._scenario), self._services.loads
                 size = await hub.fetch_history(
-                    self._namespace, name, path, timeout_s=timeout_s, longest=longest
+                    self._namespace, name, path, timeout_s=timeout_s, longest=max_bytes
                 )
         except StorageError as error:
             run.history_refused = str(error)

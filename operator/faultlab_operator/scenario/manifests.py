@@ -35,51 +35,51 @@ MOST_SYSTEM_SECRETS: Final = 256
 def own_systems(scenario: Scenario) -> dict[Key, SystemManifest]:
     """Returns the systems that the scenario creates before its load."""
     namespace = scenario.metadata.namespace
-    return {Key(each.kind, namespace, each.metadata.name): each for each in scenario.spec.systems}
+    return {Key(system.kind, namespace, system.metadata.name): system for system in scenario.spec.systems}
 
 
 def external_systems(scenario: Scenario) -> tuple[Key, ...]:
-    """The systems that load and faults name and the scenario does not create: they are used as they are."""
+    """Returns the systems that the load and faults name, but that the scenario does not create."""
     named = [] if scenario.spec.load is None else [scenario.spec.load.system]
     for entry in scenario.spec.timeline:
         selector = entry.fault.spec.selector
         if selector is not None and selector.system is not None:
             named.append(selector.system)
     own = own_systems(scenario)
-    return tuple(dict.fromkeys(key for each in named if (key := _key(scenario, each)) not in own))
+    return tuple(dict.fromkeys(key for reference in named if (key := _key(scenario, reference)) not in own))
 
 
 def systems_of(scenario: Scenario) -> tuple[Key, ...]:
-    """Every system that the run is about, its own first; what a system consists of is none."""
+    """Returns every system of the run, its own first. Plain Kubernetes objects are not systems."""
     return (*(key for key in own_systems(scenario) if not is_plain(key.kind)), *external_systems(scenario))
 
 
 def loaded_system(scenario: Scenario) -> Key | None:
-    """The system that the load is for; None without a load."""
+    """Returns the system that the load is sent to, or None without a load."""
     return None if scenario.spec.load is None else _key(scenario, scenario.spec.load.system)
 
 
 def loads_a_service(scenario: Scenario, cache: Cache | None) -> bool:
-    """Whether the load sends requests; see `RunRecord.of_requests`. `cache` has the external systems."""
+    """Returns whether the load sends requests to a service. `cache` has the external systems."""
     load, key = scenario.spec.load, loaded_system(scenario)
     if load is None or key is None:
         return False
     if (own := own_systems(scenario).get(key)) is not None:
         return sends_requests(load.wire(), own.spec.wire())
-    found = None if cache is None else cache.get(*key)
-    return sends_requests(load.wire(), (found or {}).get("spec") or {})
+    system = None if cache is None else cache.get(*key)
+    return sends_requests(load.wire(), (system or {}).get("spec") or {})
 
 
 def writers(scenario: Scenario, cache: Cache) -> tuple[str, ...]:
-    """The pods that write the run's histories by themselves; with a load that has it, none."""
+    """Returns the pods that write their own histories. Empty if the scenario has a load."""
     if scenario.spec.load is not None:
         return ()
-    found: list[str] = []
+    pods: list[str] = []
     for key in systems_of(scenario):
         obj, histories = cache.get(*key), SYSTEMS[key.kind].clients.histories
         if obj is not None and histories is not None:
-            found += histories(obj)
-    return tuple(found)
+            pods += histories(obj)
+    return tuple(pods)
 
 
 def _key(scenario: Scenario, system: SystemReference) -> Key:
@@ -87,7 +87,7 @@ def _key(scenario: Scenario, system: SystemReference) -> Key:
 
 
 def system_manifest(scenario: Scenario, system: SystemManifest) -> dict[str, Any]:
-    """The system as the scenario has it, in the scenario's namespace and owned by it."""
+    """Returns the system's full manifest, in the scenario's namespace and owned by the scenario."""
     metadata = system.metadata
     spec = plain_spec(scenario, system) if is_plain(system.kind) else system.spec.wire()
     manifest = _owned(
@@ -105,19 +105,22 @@ def system_manifest(scenario: Scenario, system: SystemManifest) -> dict[str, Any
 
 
 def load_name(scenario: Scenario) -> str:
-    """The LoadTest is named after the system that it loads: its page and pod are found without a lookup.
-    Empty without a load."""
+    """Returns the name of the scenario's LoadTest, or an empty string without a load.
+
+    The LoadTest is named after the system under load, so that its page and pod are found without a lookup.
+    """
     return "" if scenario.spec.load is None else scenario.spec.load.system.name
 
 
 def load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
-    """The load; what it draws by chance comes from the run's seed where it has none of its own."""
+    """Returns the manifest of the scenario's LoadTest. It gets the run's seed unless it has its own."""
     load = scenario.spec.load
     assert load is not None, "a scenario without a load creates none"
     spec = load.wire()
     spec.setdefault("seed", seed)
     if any(
-        each.check == "eventual" or each.anomaly == "eventualViolated" for each in scenario.spec.expectations
+        entry.check == "eventual" or entry.anomaly == "eventualViolated"
+        for entry in scenario.spec.expectations
     ):
         spec.setdefault("convergeFor", "2s")
     if load.locustfile is not None:
@@ -151,8 +154,8 @@ def _add_system_secrets(locustfile: dict[str, Any], scenario: Scenario) -> None:
 
 def _add_endpoints(locustfile: dict[str, Any], scenario: Scenario) -> None:
     """Tells the load which endpoints the scenario names, as many as fit into one variable."""
-    named = [each.endpoint for each in scenario.spec.expectations if each.endpoint]
-    named += [each.endpoint for each in scenario.spec.endpoint_timeouts or ()]
+    named = [expectation.endpoint for expectation in scenario.spec.expectations if expectation.endpoint]
+    named += [entry.endpoint for entry in scenario.spec.endpoint_timeouts or ()]
     endpoints = list(dict.fromkeys(named))
     while len(json.dumps(endpoints)) > LONGEST_VALUE:
         endpoints.pop()
@@ -162,23 +165,23 @@ def _add_endpoints(locustfile: dict[str, Any], scenario: Scenario) -> None:
 
 
 def fault_name(scenario: str, index: int) -> str:
-    """The name of the resource that planned fault number `index` becomes."""
+    """Returns the name of the resource for planned fault number `index`."""
     return f"{scenario}-fault-{index + 1}"
 
 
 def fault_keys(scenario: Scenario) -> list[Key]:
-    """The resources that the run's faults may become, whether or not they exist yet.
+    """Returns the keys that the run's faults may have, whether or not they exist yet.
 
     A drawn fault may be of any of the nemesis's kinds, since those that a node cannot do are replaced.
     """
     metadata, planned = scenario.metadata, planned_faults(scenario.spec, scenario.status.seed or 0)
     known, nemesis = catalog(), scenario.spec.nemesis
     drawn_kinds = sorted({known[name][0] for name in nemesis.faults}) if nemesis else []
-    return [
-        Key(kind, metadata.namespace, fault_name(metadata.name, index))
-        for index, each in enumerate(planned)
-        for kind in (drawn_kinds if isinstance(each, Drawn) else [each.kind])
-    ]
+    keys: list[Key] = []
+    for index, fault in enumerate(planned):
+        kinds = drawn_kinds if isinstance(fault, Drawn) else [fault.kind]
+        keys += [Key(kind, metadata.namespace, fault_name(metadata.name, index)) for kind in kinds]
+    return keys
 
 
 def fault_manifest(
@@ -189,8 +192,12 @@ def fault_manifest(
     system: Mapping[str, Any] | None = None,
     left_out: Collection[str] = (),
 ) -> dict[str, Any]:
-    """Planned fault number `index`; without a selector it is for the system under load, or for the only one
-    where there is no load. Where there are several, the fault is refused for want of a selector."""
+    """Returns the manifest of planned fault number `index`.
+
+    A fault without a selector targets the system under load, or the only system if there is no load. With
+    several systems and no load it stays without one, and is refused. A drawn fault needs `system`, the system
+    under load, and avoids the nemesis faults in `left_out`.
+    """
     fault = planned_faults(scenario.spec, seed, left_out)[index]
     if isinstance(fault, Drawn):
         assert system is not None, "the nemesis draws from the members of the system under load"
@@ -209,7 +216,7 @@ def fault_manifest(
 
 
 def everything(scenario: Scenario, seed: int) -> list[dict[str, Any]]:
-    """All that the scenario will create if nothing goes wrong."""
+    """Returns the manifests of the scenario's systems, its load and the faults of its timeline."""
     faults = [
         fault_manifest(scenario, index, fault_name(scenario.metadata.name, index), seed)
         for index in range(len(scenario.spec.timeline))
@@ -220,8 +227,10 @@ def everything(scenario: Scenario, seed: int) -> list[dict[str, Any]]:
 
 
 def with_defaults(kind: str, spec: Mapping[str, Any]) -> dict[str, Any]:
-    """The spec of a resource of the lab's as an API server stores it. Raises pydantic.ValidationError for one
-    that none would take."""
+    """Returns the spec of one of the lab's resources with its defaults, as an API server stores it.
+
+    Raises pydantic.ValidationError if the spec is invalid.
+    """
     resources: dict[str, type[Resource]] = {
         Scenario.kind_name: Scenario,
         LoadTest.kind_name: LoadTest,

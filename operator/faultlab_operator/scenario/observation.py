@@ -34,24 +34,29 @@ class Plain(NamedTuple):
     """An object of one of Kubernetes' own kinds."""
 
     obj: Mapping[str, Any] | None
-    """None where there is none of the name."""
+    """None if no object of that name exists."""
     pods: Sequence[Mapping[str, Any]] = ()
     """The pods of the scenario's own StatefulSets and Deployments that may explain a delay."""
 
 
 def see_systems(scenario: Scenario, cache: Cache, plain: Mapping[Key, Plain]) -> dict[Key, SystemSeen]:
-    """The scenario's own systems and those that it found. `plain` are its objects of Kubernetes' own."""
-    own = {
-        key: _plain(scenario, plain[key], cache)
-        if key in plain
-        else _system(scenario, cache.get(*key), cache)
-        for key in own_systems(scenario)
-    }
-    return {**own, **{key: _external_system(scenario, key, cache) for key in external_systems(scenario)}}
+    """Returns the state of the scenario's own and external systems.
+
+    `plain` has its objects of Kubernetes' own kinds.
+    """
+    systems: dict[Key, SystemSeen] = {}
+    for key in own_systems(scenario):
+        if key in plain:
+            systems[key] = _plain(scenario, plain[key], cache)
+        else:
+            systems[key] = _system(scenario, cache.get(*key), cache)
+    for key in external_systems(scenario):
+        systems[key] = _external_system(scenario, key, cache)
+    return systems
 
 
 def see_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> LoadSeen:
-    """`status` is what the load pod itself last reported."""
+    """Returns the state of the scenario's load. `status` is what the load's pod last reported."""
     obj = cache.get("LoadTest", scenario.metadata.namespace, load_name(scenario))
     if obj is None:
         return LoadSeen()
@@ -66,7 +71,8 @@ def see_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> Loa
         failed = ready.get("message") or "see the load pod's log"
     elif status is not None and status.phase == "failed":
         failed = status.message or "see the load pod's log"  # The LoadTest's condition has not caught up.
-    # A LoadTest's pod of an earlier run may have answered under this name: its own phase says whether.
+    # The pod of an earlier run may have responded under this name, so trust the status only once the LoadTest
+    # itself has started.
     known = status if resource.get("phase") not in (None, "Waiting", "Starting") else None
     profile = _load_profile(scenario, cache)
     return LoadSeen(
@@ -89,18 +95,18 @@ def _load_profile(scenario: Scenario, cache: Cache) -> LoadProfile:
 
 
 def see_faults(scenario: Scenario, cache: Cache) -> dict[str, FaultSeen]:
-    """The timeline's faults that exist."""
-    seen = {}
+    """Returns the state of each of the run's faults that exists, by name."""
+    faults: dict[str, FaultSeen] = {}
     for key in fault_keys(scenario):
         obj = cache.get(*key)
         if obj is not None and whose(obj, scenario, cache) == "ours" and (fault := parsed(obj)):
-            seen[key.name] = see_fault(fault)
-    return seen
+            faults[key.name] = see_fault(fault)
+    return faults
 
 
 def deleted_faults(scenario: Scenario, seen: Mapping[str, FaultSeen]) -> dict[str, FaultSeen]:
-    """Faults that this run had and that somebody deleted: they are over, and not made again."""
-    deleted = {}
+    """Returns the faults of this run that somebody deleted. They count as over, and are not recreated."""
+    deleted: dict[str, FaultSeen] = {}
     for known in scenario.status.faults:
         if known.name in seen:
             continue
@@ -114,8 +120,8 @@ def deleted_faults(scenario: Scenario, seen: Mapping[str, FaultSeen]) -> dict[st
             cut_off=tuple(known.cut_off),
             message="deleted by somebody during the run",
         )
-        why = "" if known.heal_verified_at else f"{known.name} was deleted before its heal was proven"
-        deleted[known.name] = FaultSeen(record, over=True, closed=True, interrupted=why)
+        reason = "" if known.heal_verified_at else f"{known.name} was deleted before its heal was proven"
+        deleted[known.name] = FaultSeen(record, over=True, closed=True, interrupted=reason)
     return deleted
 
 
@@ -135,13 +141,13 @@ def see_fault(fault: FaultResource) -> FaultSeen:
 
 
 def _interruption(fault: FaultResource) -> str:
-    """Why the fault was not in effect for all of its time; empty if it was."""
+    """Returns why the fault was not in effect for all of its time, or an empty string."""
     name, status = fault.metadata.name, fault.status
     if status.is_true("Interrupted"):
         return f"{name} was interrupted: {status.condition('Interrupted').message}"
     if status.is_false("EffectObserved") and status.observed_at:
-        why = status.condition("EffectObserved").message
-        return f"{name} was seen to take effect, and later not any more: {why}"
+        reason = status.condition("EffectObserved").message
+        return f"{name} was seen to take effect, and later not any more: {reason}"
     return ""
 
 
@@ -160,10 +166,10 @@ def _record(fault: FaultResource) -> FaultRecord:
         message=status.message or "",
         does=status.condition("Selected").message if status.is_true("Selected") else "",
         began_at=status.began_at,
-        onsets={each.name: each.began_at for each in status.onsets},
+        onsets={onset.name: onset.began_at for onset in status.onsets},
         when=getattr(fault.spec, "when", None) or "",
         action=action if isinstance(action, str) else "",
-        restarts={each.name: each.count for each in status.restarts},
+        restarts={restart.name: restart.count for restart in status.restarts},
         nth=getattr(fault.spec, "nth", None) or 1,
         kept_down=getattr(fault.spec, "down_until_heal", True),
         restart_cause=fault.spec.restart_cause,
@@ -184,11 +190,11 @@ def _record(fault: FaultResource) -> FaultRecord:
 
 
 def _plain(scenario: Scenario, found: Plain, cache: Cache) -> SystemSeen:
-    seen = _system(scenario, found.obj, cache)
-    if found.obj is None or not seen.exists:
-        return seen
+    state = _system(scenario, found.obj, cache)
+    if found.obj is None or not state.exists:
+        return state
     missing = not_rolled_out(found.obj)
-    return replace(seen, ready=not missing, message=missing)
+    return replace(state, ready=not missing, message=missing)
 
 
 def _system(scenario: Scenario, obj: Mapping[str, Any] | None, cache: Cache) -> SystemSeen:
@@ -203,7 +209,7 @@ def _system(scenario: Scenario, obj: Mapping[str, Any] | None, cache: Cache) -> 
 
 
 def _external_system(scenario: Scenario, key: Key, cache: Cache) -> SystemSeen:
-    """A system that another run is about is not to be disturbed."""
+    """Returns the state of an external system. It is `foreign` while another run is using it."""
     obj = cache.get(*key)
     if obj is None or whose(obj, scenario, cache) == "leftover":
         return SystemSeen(external=True, message=f"there is no {key.kind} of this name any more")
@@ -224,4 +230,4 @@ def _standing(obj: Mapping[str, Any]) -> SystemSeen:
 
 def _condition(obj: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
     conditions = (obj.get("status") or {}).get("conditions") or ()
-    return next((each for each in conditions if each["type"] == kind), {})
+    return next((condition for condition in conditions if condition["type"] == kind), {})

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
+from itertools import chain
 from typing import Final
 
 from faultlab_operator.common.controllers import Pod
@@ -26,33 +27,35 @@ def with_obstacles(
     now: datetime,
 ) -> dict[Key, SystemSeen]:
     """Returns the systems with a complaint for each that is held up by more than a normal start."""
-    pods = {key: _pods(key, cache, plain) for key, seen in systems.items() if seen.exists}
-    by_name = {pod["metadata"]["name"]: pod for each in pods.values() for pod in each}
+    pods = {key: _pods(key, cache, plain) for key, state in systems.items() if state.exists}
+    by_name = {pod["metadata"]["name"]: pod for pod in chain.from_iterable(pods.values())}
     lost = {problem.pod: problem for problem in hopeless(list(by_name.values()), waiting_since, now)}
     may_give_up = now - waiting_since >= LEAST_WAIT
     # Until the scenario's own workloads are up, a system may only be missing their pods.
     deployed = all(systems[key].ready for key in plain)
-    found = dict(systems)
-    for key, seen in systems.items():
-        if seen.ready or not seen.exists:
+    result = dict(systems)
+    for key, state in systems.items():
+        if state.ready or not state.exists:
             continue
         names = [pod["metadata"]["name"] for pod in pods[key]]
         problem = next((lost[name] for name in names if name in lost), None) or first_problem(pods[key])
         if problem is not None:
-            said = problem.message in seen.message
-            found[key] = replace(
-                seen,
-                message=seen.message if said else f"{seen.message}; {problem.message}".removeprefix("; "),
+            is_mentioned = problem.message in state.message
+            result[key] = replace(
+                state,
+                message=state.message
+                if is_mentioned
+                else f"{state.message}; {problem.message}".removeprefix("; "),
                 complaint=problem.message,
                 cause=problem.cause,
                 hopeless=may_give_up and problem.pod in lost,
             )
         elif deployed and key not in plain:
-            refused = _with_refusal(key, seen, cache, now)
-            found[key] = replace(refused, hopeless=may_give_up and refused.hopeless)
+            refused = _with_refusal(key, state, cache, now)
+            result[key] = replace(refused, hopeless=may_give_up and refused.hopeless)
         if problem is None:
-            found[key] = replace(found[key], failing_probe=_describe_failing_probe(pods[key]))
-    return found
+            result[key] = replace(result[key], failing_probe=_describe_failing_probe(pods[key]))
+    return result
 
 
 def _describe_failing_probe(pods: list[Pod]) -> str:
@@ -80,15 +83,17 @@ def _pods(key: Key, cache: Cache, plain: Mapping[Key, Plain]) -> list[Pod]:
 
 
 def _with_refusal(key: Key, seen: SystemSeen, cache: Cache, now: datetime) -> SystemSeen:
+    """Returns the state with a complaint if the system's own reconciler has not accepted it."""
     conditions = ((cache.get(*key) or {}).get("status") or {}).get("conditions") or ()
     patience_s = SYSTEMS[key.kind].topology.patience_s
-    for each in conditions:
-        if (each["type"], each["status"]) == ("Accepted", "False") and each["reason"] in patience_s:
-            lasted_s = (now - parse_time(each["lastTransitionTime"])).total_seconds()
+    for condition in conditions:
+        is_refused = (condition["type"], condition["status"]) == ("Accepted", "False")
+        if is_refused and condition["reason"] in patience_s:
+            lasted_s = (now - parse_time(condition["lastTransitionTime"])).total_seconds()
             return replace(
                 seen,
-                complaint=f"{key.name}: {each['message']}",
-                cause=f"{key}, {each['reason']}",
-                hopeless=lasted_s >= patience_s[each["reason"]],
+                complaint=f"{key.name}: {condition['message']}",
+                cause=f"{key}, {condition['reason']}",
+                hopeless=lasted_s >= patience_s[condition["reason"]],
             )
     return seen

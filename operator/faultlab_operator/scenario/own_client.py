@@ -1,4 +1,4 @@
-"""What a scenario with the user's own client needs besides. Pure."""
+"""The extra time and validation that a scenario with the user's own client needs. Pure."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -15,15 +15,20 @@ def has_client(spec: ScenarioSpec) -> bool:
 
 
 def repeated_reads_s(spec: ScenarioSpec) -> float:
-    """How much longer than others its final reads may take: their time, a last read that hangs, and
-    ending the client's calls before and after them."""
+    """Returns how much longer the final reads of the user's own client may take than those of other loads.
+
+    That covers their timeout, a last read that hangs, and ending the client's calls before and after them.
+    """
     if spec.load is None or spec.load.client is None:
         return 0.0
     return 10 + 1.5 * spec.load.client.final_read_timeout.seconds + 3 * spec.load.operation_timeout.seconds
 
 
 def client_errors(spec: ScenarioSpec, system: Mapping[str, Any] | None) -> Iterator[str]:
-    """Yields what does not fit together. `system` is the spec of the one under load, if that is known."""
+    """Yields a message for each mismatch between the client, the system and the expectations.
+
+    `system` is the spec of the system under load, if that is known.
+    """
     if spec.load is None:
         return
     if system is not None and (
@@ -31,6 +36,6 @@ def client_errors(spec: ScenarioSpec, system: Mapping[str, Any] | None) -> Itera
     ):
         yield problem
         return
-    for index, each in enumerate(spec.expect or ()):
-        if problem := misfit(ANOMALIES.get(str(each.anomaly)) or str(each.check), spec.load.workload):
+    for index, entry in enumerate(spec.expect or ()):
+        if problem := misfit(ANOMALIES.get(str(entry.anomaly)) or str(entry.check), spec.load.workload):
             yield f"expect[{index}]: {problem}"

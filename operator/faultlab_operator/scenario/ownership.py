@@ -7,16 +7,23 @@ from faultlab_operator.core import Cache
 from faultlab_operator.scenario.resource import Scenario
 
 RUN_AGAIN: Final = "then run this one again: `faultlab run FILE`, or `kubectl replace --force -f FILE`"
-"""A scenario runs once, also one that was refused: to apply it again changes nothing."""
+"""A scenario runs only once, even if it was refused, so applying it again changes nothing."""
 
 KIND: Final = "Scenario"
 
 Whose = Literal["ours", "leftover", "foreign"]
 
 
+def _list_scenario_owners(obj: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    return [owner for owner in obj["metadata"].get("ownerReferences") or () if owner.get("kind") == KIND]
+
+
 def whose(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> Whose:
-    """`leftover`: of a scenario that is deleted; it is about to go."""
-    owners = [each for each in obj["metadata"].get("ownerReferences") or () if each.get("kind") == "Scenario"]
+    """Returns whether the object is this scenario's, a leftover, or somebody else's.
+
+    A leftover is being deleted, or belongs to a scenario that no longer exists.
+    """
+    owners = _list_scenario_owners(obj)
     if any(owner.get("uid") == scenario.metadata.uid for owner in owners):
         return "ours"
     if obj["metadata"].get("deletionTimestamp"):
@@ -29,21 +36,20 @@ def whose(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> Whose:
 
 
 def is_busy(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> bool:
-    """Whether another scenario that still runs made the object."""
+    """Returns whether the object belongs to another scenario that is still running."""
     if whose(obj, scenario, cache) != "foreign":
         return False
-    owners = [each for each in obj["metadata"].get("ownerReferences") or () if each.get("kind") == KIND]
-    known = [cache.get(KIND, scenario.metadata.namespace, owner["name"]) or {} for owner in owners]
-    return any((each.get("status") or {}).get("phase") != "Done" for each in known)
+    for owner in _list_scenario_owners(obj):
+        other = cache.get(KIND, scenario.metadata.namespace, owner["name"]) or {}
+        if (other.get("status") or {}).get("phase") != "Done":
+            return True
+    return False
 
 
 def foreign_message(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> str:
-    """Why the scenario cannot use the name, and what to do."""
+    """Says why the scenario cannot use this object's name, and what to do about it."""
     kind, name = obj["kind"], obj["metadata"]["name"]
-    owner = next(
-        (each for each in obj["metadata"].get("ownerReferences") or () if each.get("kind") == "Scenario"),
-        None,
-    )
+    owner = next(iter(_list_scenario_owners(obj)), None)
     if owner is None:
         taken = f"{kind} {name} exists already and does not belong to a scenario"
         if kind == "LoadTest":

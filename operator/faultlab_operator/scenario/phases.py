@@ -9,7 +9,7 @@ limits of their own, because they must still happen after it. Whatever goes wron
 with a reason that makes the run Inconclusive: no run ends while a fault may be active. After a failure Settle
 is skipped, and the history so far is still judged, since a violation is proof even in a run that went wrong.
 
-`plan` is called again and again, with time passing in between, until the phase is Done. It asks for an
+`plan` is called again and again, with time passing in between, until the phase is Done. It requests an
 action again until it is observed to be done.
 """
 
@@ -82,7 +82,7 @@ FINAL_READ_TIMEOUT_S = 45.0
 SCANNED_PER_S = 50_000
 """A load with sequential keys scans its history for them before the final read."""
 LAST_COLLECT_S = 5.0
-"""How long the history of a load that failed, or does not end, is asked for; its pod may be gone."""
+"""How long the history of a load that failed or does not end is requested. Its pod may be gone."""
 CHECK_SLACK_S = 30.0
 AT_ONCE_S = 0.05
 """The requeue delay after an immediate action; not zero, to avoid a busy loop."""
@@ -97,11 +97,11 @@ class Step:
     progress: Progress
     actions: tuple[Action, ...] = ()
     requeue_after_s: float | None = POLL_INTERVAL_S
-    """None: never again."""
+    """The delay until the next reconcile. None if the run needs no more."""
 
 
 def plan(name: str, spec: ScenarioSpec, progress: Progress, seen: Observation, now: datetime) -> Step:
-    """One reconcile of the run of the scenario `name`."""
+    """Returns the next step of the run of the scenario `name`: its new progress and its actions."""
     if progress.phase == "Done":
         return Step(progress, requeue_after_s=None)
     for fault in seen.faults.values():
@@ -118,7 +118,7 @@ def plan(name: str, spec: ScenarioSpec, progress: Progress, seen: Observation, n
 
 
 def expected_ms(spec: ScenarioSpec) -> int:
-    """How long the run takes if nothing goes wrong, roughly."""
+    """Returns roughly how long the run takes if nothing goes wrong."""
     return int(12_000 + spec.warm_up.duration.ms + timeline_ms(spec) + 1000 * settle_s(spec) + 8_000)
 
 
@@ -152,7 +152,7 @@ class _Context:
         return Step(progress.enter(phase, self.now), requeue_after_s=0.0)
 
     def refuse(self, why: Sequence[str], *, in_use: bool = False) -> Step:
-        """The end of a run that did not begin."""
+        """Ends a run that cannot begin."""
         reasons = tuple(why[:MAX_REASONS])
         refused = replace(self.progress, refused="; ".join(reasons), reasons=reasons, in_use=in_use)
         return Step(refused.enter("Done", self.now), requeue_after_s=None)
@@ -165,7 +165,7 @@ class _Context:
 
 
 def _must_break_off(context: _Context) -> str:
-    """Why the run cannot go on to further faults; empty when it can."""
+    """Returns why the run cannot go on to further faults, or an empty string if it can."""
     spec, progress, seen = context.spec, context.progress, context.seen
     if _timed_out(context):
         return timeout_reason(spec, progress.phase, seen)
@@ -184,12 +184,12 @@ def _history_full(seen: Observation) -> str:
 
     The rate of a closed loop is not known in advance, so such a run cannot be refused for its length.
     """
-    most = seen.most_operations
-    if most is None or _operations(seen) < most:
+    limit = seen.most_operations
+    if limit is None or _operations(seen) < limit:
         return ""
     return (
-        f"the load was ended early, because the history has room for only {most:,} operations: use a shorter "
-        "run or a lower rate, or raise FAULTLAB_KEEP_BYTES"
+        f"the load was ended early, because the history has room for only {limit:,} operations: use a "
+        "shorter run or a lower rate, or raise FAULTLAB_KEEP_BYTES"
     )
 
 
@@ -201,7 +201,7 @@ def _timed_out(context: _Context) -> bool:
 
 def _pending(context: _Context) -> Step:
     """Starts the run only if all objects that it will create would be accepted."""
-    foreign = [each.foreign for each in context.seen.systems.values() if each.foreign]
+    foreign = [system.foreign for system in context.seen.systems.values() if system.foreign]
     if context.seen.load.foreign:
         foreign.append(context.seen.load.foreign)
     if foreign:
@@ -212,22 +212,24 @@ def _pending(context: _Context) -> Step:
 
 
 def _deploy(context: _Context) -> Step:
-    missing = [key for key, each in context.seen.systems.items() if not each.exists and not each.external]
+    missing = [
+        key for key, system in context.seen.systems.items() if not system.exists and not system.external
+    ]
     if not missing:
         return context.on_to("Healthy")
-    foreign = [each.foreign for each in context.seen.systems.values() if each.foreign]
+    foreign = [system.foreign for system in context.seen.systems.values() if system.foreign]
     if foreign:
         return context.break_off(foreign[0])
     return context.wait(*(ApplySystem(key) for key in missing))
 
 
 def _healthy(context: _Context) -> Step:
-    unready = {key: each for key, each in context.seen.systems.items() if not each.ready}
+    unready = {key: system for key, system in context.seen.systems.items() if not system.ready}
     if not unready:
         return context.on_to("Setup" if has_client(context.spec) else "WarmUp")
     if reason := hopeless_reason(context.seen):
         return context.break_off(reason)
-    gone = [key for key, each in unready.items() if not each.exists and not each.external]
+    gone = [key for key, system in unready.items() if not system.exists and not system.external]
     return context.wait(*(ApplySystem(key) for key in gone))
 
 
@@ -253,8 +255,8 @@ def _warm_up(context: _Context) -> Step:
             return context.on_to("Fault")
         return context.break_off(f"the load ended {status.ended}, before anything was broken")
     if status is None or status.phase != "running":
-        is_held = context.seen.holds_load or context.seen.awaits_relays
-        return context.wait() if load.exists or is_held else context.wait(ApplyLoad())
+        must_wait = context.seen.holds_load or context.seen.awaits_relays
+        return context.wait() if load.exists or must_wait else context.wait(ApplyLoad())
     return _warm_up_running(context, status)
 
 
@@ -268,8 +270,8 @@ def _warm_up_running(context: _Context, status: LoadStatus) -> Step:
     left_s = _warm_up_left_s(spec, status)
     may_extend = -left_s < WARM_UP_TIMEOUT_S
     if load.of_requests:
-        if dead := dead_start(spec, status, may_extend=may_extend):
-            return context.break_off(dead)
+        if reason := dead_start(spec, status, may_extend=may_extend):
+            return context.break_off(reason)
         if left_s <= 0 and awaits_first_answers(spec, status):
             return context.wait()
     elif may_extend and (lower := reduced_rate(spec, status, load.late_ms)) is not None:
@@ -285,8 +287,8 @@ def _warm_up_running(context: _Context, status: LoadStatus) -> Step:
 
 def _warm_up_left_s(spec: ScenarioSpec, status: LoadStatus) -> float:
     """Returns what is left of the warm-up's `duration`; negative once that is over."""
-    # Counted from the first answer: a slow start must not use up the time for finding a rate.
-    # Nor must a Locust file's setup, which may get answers too.
+    # Counted from the first response: a slow start must not use up the time for finding a rate.
+    # Nor must a Locust file's setup, which may get responses too.
     since_ns = status.running_since_monotonic_ns
     warmed_ms = 0.0 if since_ns is None else min(status.monotonic_ns - since_ns, status.since_setup_ns) / 1e6
     # The status is some hundred milliseconds old; waiting that much longer does no harm.
@@ -294,7 +296,7 @@ def _warm_up_left_s(spec: ScenarioSpec, status: LoadStatus) -> float:
 
 
 def _is_too_slow(context: _Context, status: LoadStatus) -> bool:
-    """Whether the load is not yet good enough to be the run's baseline."""
+    """Returns whether the load is not yet good enough to be the run's baseline."""
     if is_below_minimum(context.spec, status):
         return True
     if context.seen.load.of_requests:
@@ -303,17 +305,17 @@ def _is_too_slow(context: _Context, status: LoadStatus) -> bool:
 
 
 def _has_plan(spec: ScenarioSpec) -> bool:
-    """Whether the load changes or ends by itself: it has a shape or a stop condition."""
+    """Returns whether the load changes or ends by itself: it has a shape or a stop condition."""
     return spec.load is not None and (spec.load.shape is not None or spec.load.stop is not None)
 
 
 def _plan_has_begun(status: LoadStatus) -> bool:
-    """Whether the load has been told that its shape and its stop conditions count from now on."""
+    """Returns whether the load has been told to start its shape and its stop conditions."""
     return bool(status.told and status.told.begin)
 
 
 def _load_is_over(seen: Observation) -> bool:
-    """Whether one of the load's stop conditions was met, so that clients send no more requests."""
+    """Returns whether one of the load's stop conditions was met, so that it sends no more requests."""
     return seen.load.status is not None and bool(seen.load.status.ended)
 
 
@@ -328,16 +330,16 @@ def _fault(context: _Context) -> Step:
     waits = [POLL_INTERVAL_S]
     all_over = True
     planned = planned_faults(context.spec, context.seen.seed)
-    scripted = [each for each in planned if isinstance(each, Scripted)]
-    for index, each in enumerate(scripted):
+    scripted = [candidate for candidate in planned if isinstance(candidate, Scripted)]
+    for index, scripted_fault in enumerate(scripted):
         name = fault_name(context.name, index)
         fault = context.seen.faults.get(name)
         if fault is None:
             all_over = False
-            due_in = _due_in_s(context, each, elapsed)
+            due_in = _due_in_s(context, scripted_fault, elapsed)
             if due_in <= context.seen.lead_s:
                 begins_at = context.now + timedelta(seconds=due_in) if due_in > 0 else None
-                duration = extended_duration(context.spec, each.entry, context.seen)
+                duration = extended_duration(context.spec, scripted_fault.entry, context.seen)
                 actions.append(CreateFault(index, name, begins_at, duration and str(duration)))
             else:
                 waits.append(due_in)
@@ -408,7 +410,7 @@ def _nemesis(context: _Context, planned: Sequence[Scripted | Drawn]) -> Step:
 
 
 def _rested_s(context: _Context, indexes: Sequence[int]) -> float | None:
-    """The time since the last of these faults healed; None until all are closed."""
+    """Returns the time since the last of these faults healed, or None until all are closed."""
     rested = [context.seconds_in("Fault")]
     for index in indexes:
         fault = context.seen.faults.get(fault_name(context.name, index))
@@ -448,7 +450,7 @@ def _kept_apart(context: _Context, at_s: float) -> float:
     That is 0 if it need not wait, and infinite while an earlier one has not begun. A busy machine delays some
     faults, and what a scenario shows may depend on their order and on the time between them.
     """
-    later = [0.0]
+    waits_s = [0.0]
     for index, entry in enumerate(context.spec.timeline):
         before_s = at_s - entry.at.seconds
         fault = context.seen.faults.get(fault_name(context.name, index))
@@ -458,20 +460,22 @@ def _kept_apart(context: _Context, at_s: float) -> float:
         if (duration := entry.fault.spec.duration) is not None and before_s >= duration.seconds:
             before_s += extension_s(entry, fault)  # Faults that were not to overlap still must not.
         if before_s > 0 and began_at:
-            later.append(before_s - APART_S - (context.now - parse_time(began_at)).total_seconds())
+            waits_s.append(before_s - APART_S - (context.now - parse_time(began_at)).total_seconds())
         elif before_s > 0 and not (fault and fault.over):
             return math.inf
-    return max(later)
+    return max(waits_s)
 
 
 def _changes(context: _Context, elapsed_s: float, waits: list[float]) -> tuple[list[Action], str]:
-    """Returns the changes that are due, and a description of those still pending. Adds to `waits` when the
-    next is due."""
+    """Returns the changes that are due, and a description of those still pending.
+
+    Appends the time until each system's next change to `waits`.
+    """
     actions: list[Action] = []
     unchanged = ""
-    wanted = changes_of(context.spec)
+    by_system = changes_of(context.spec)
     for key, system in context.seen.systems.items():
-        changes = wanted.get(Changed(key.kind, key.name), [])
+        changes = by_system.get(Changed(key.kind, key.name), [])
         if system.changed < len(changes):
             unchanged = f"{key.name} was not changed in time"
             due_in = changes[system.changed].at.seconds - elapsed_s
@@ -485,16 +489,16 @@ def _changes(context: _Context, elapsed_s: float, waits: list[float]) -> tuple[l
 
 
 def _heal(context: _Context) -> Step:
-    standing = {name: fault for name, fault in context.seen.faults.items() if not fault.closed}
-    if not standing:
+    open_faults = {name: fault for name, fault in context.seen.faults.items() if not fault.closed}
+    if not open_faults:
         if not context.progress.broken_off:
             return context.on_to("Settle")
         return context.on_to("FinalRead" if context.seen.load.exists else "Check")
     if context.seconds_in("Heal") > HEAL_TIMEOUT_S:
         broken = replace(context, progress=replace(context.progress, broken_off=True))
-        reasons = [f"the heal of {name} was not verified in time" for name in standing]
+        reasons = [f"the heal of {name} was not verified in time" for name in open_faults]
         return broken.on_to("FinalRead" if context.seen.load.exists else "Check", *reasons)
-    return context.wait(*(HealFault(name) for name, fault in standing.items() if _needs_heal(fault)))
+    return context.wait(*(HealFault(name) for name, fault in open_faults.items() if _needs_heal(fault)))
 
 
 def _needs_heal(fault: FaultSeen) -> bool:
@@ -502,29 +506,29 @@ def _needs_heal(fault: FaultSeen) -> bool:
 
 
 def _settle(context: _Context) -> Step:
-    left = 0.0 if _load_is_over(context.seen) else settle_s(context.spec) - context.seconds_in("Settle")
+    left_s = 0.0 if _load_is_over(context.seen) else settle_s(context.spec) - context.seconds_in("Settle")
     if context.seen.load.failed:
         return context.on_to("FinalRead", f"the load failed: {context.seen.load.failed}")
     cut_short = _history_full(context.seen)
     if not cut_short and _timed_out(context):
         cut_short = timeout_reason(context.spec, "Settle", context.seen)
-    if left <= 0:
+    if left_s <= 0:
         waits = awaits_readiness(context.spec, context.seen)
-        waits = waits or (context.seen.awaits_members and -left < RECOVERY_TIMEOUT_S)
+        waits = waits or (context.seen.awaits_members and -left_s < RECOVERY_TIMEOUT_S)
         waits = waits or (context.seen.draining and not _load_is_over(context.seen))
-        waits = waits or awaits_starved_start(context.spec, context.seen, -left)
-        waits = waits or awaits_last_answers(context.spec, context.seen.load.status, -left)
+        waits = waits or awaits_starved_start(context.spec, context.seen, -left_s)
+        waits = waits or awaits_last_answers(context.spec, context.seen.load.status, -left_s)
         waits = waits or (
-            not _load_is_over(context.seen) and lacks_last_requests(context.spec, context.seen, -left)
+            not _load_is_over(context.seen) and lacks_last_requests(context.spec, context.seen, -left_s)
         )
         return context.wait() if waits and not cut_short else context.on_to("FinalRead")
     if cut_short:
         return context.on_to("FinalRead", cut_short)
-    return context.wait(requeue_after_s=min(left, POLL_INTERVAL_S))
+    return context.wait(requeue_after_s=min(left_s, POLL_INTERVAL_S))
 
 
 def _final_read(context: _Context) -> Step:
-    """Asks the load to finish, and collects its history, even from a load that does not finish in time."""
+    """Tells the load to finish, and collects its history, even from a load that does not finish in time."""
     seen, elapsed_s = context.seen, context.seconds_in("FinalRead") - context.seen.transfer_s
     if seen.transferring:
         return context.wait(CollectHistory(context.progress))
@@ -544,7 +548,7 @@ def _final_read(context: _Context) -> Step:
     may_go_on = context.progress.started_at("Fault") is not None and not _history_full(seen)
     if may_go_on and awaits_recovery(context.spec, seen, elapsed_s):
         return context.wait()
-    # One that ended by itself has stopped, and waits to be finished.
+    # A load that ended by itself has stopped, and waits to be finished.
     return context.wait() if phase == "finishing" and not _load_is_over(seen) else context.wait(FinishLoad())
 
 
@@ -572,7 +576,7 @@ def _done(step: Step, clean: bool) -> Step:
 
 
 def cleans_up(spec: ScenarioSpec, verdict: Verdict | None) -> bool:
-    """Whether the systems and the load are deleted after this verdict."""
+    """Returns whether the systems and the load are deleted after this verdict."""
     return spec.cleanup == "always" or (spec.cleanup == "onPass" and verdict == "Pass")
 
 

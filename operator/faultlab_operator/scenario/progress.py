@@ -15,14 +15,14 @@ from faultlab_operator.scenario.resource import (
 from faultlab_operator.scenario.world import Observation, Progress
 
 TEXT_LIMIT = 1000
-"""Characters of one reason or message in the status; verdict.json has the whole."""
+"""The longest reason or message in the status, in characters. verdict.json has the whole text."""
 
 
 def progress_of(status: ScenarioStatus) -> Progress:
-    """The inverse of `set_progress`."""
+    """Returns the progress that `set_progress` stored in the status."""
     return Progress(
         phase=status.phase or "Pending",
-        phases=tuple(PhaseRecord(each.name, each.started_at, each.ended_at) for each in status.phases),
+        phases=tuple(PhaseRecord(phase.name, phase.started_at, phase.ended_at) for phase in status.phases),
         reasons=tuple(status.reasons),
         broken_off=bool(status.broken_off),
     )
@@ -31,8 +31,8 @@ def progress_of(status: ScenarioStatus) -> Progress:
 def set_progress(status: ScenarioStatus, progress: Progress, seen: Observation) -> None:
     status.phase = progress.phase
     status.phases = [
-        ScenarioPhase(name=each.name, started_at=each.started_at, ended_at=each.ended_at)
-        for each in progress.phases
+        ScenarioPhase(name=phase.name, started_at=phase.started_at, ended_at=phase.ended_at)
+        for phase in progress.phases
     ]
     status.reasons = [reason[:TEXT_LIMIT] for reason in progress.reasons]
     status.broken_off = progress.broken_off or None
@@ -56,8 +56,10 @@ def set_progress(status: ScenarioStatus, progress: Progress, seen: Observation) 
 def set_verdict(
     status: ScenarioStatus, progress: Progress, document: VerdictDocument | None, directory: Path
 ) -> None:
-    """The judge's verdict; without one the run is Inconclusive for the reasons that it has. `directory` has
-    the run's files."""
+    """Stores the judge's verdict in the status. Without one, the run is Inconclusive for its own reasons.
+
+    `directory` has the run's files.
+    """
     status.ended_at = progress.phases[-1].started_at
     if not progress.refused:
         status.artifacts = [name for name in ARTIFACTS if (directory / name).exists()]

@@ -42,7 +42,7 @@ ACTION_TIMEOUT_S = 45.0
 
 
 class ScenarioReconciler:
-    """Brings Scenarios to their verdicts. One for the operator's life."""
+    """Runs Scenarios to their verdicts. The operator has one for its whole life."""
 
     def __init__(self, services: Services, store: RunStore, agents: Agents | None = None) -> None:
         """Without `agents` no CPU pressure is recorded."""
@@ -54,7 +54,7 @@ class ScenarioReconciler:
         self._uids: dict[Key, str] = {}
 
     async def close(self) -> None:
-        """Ends what runs beside the operator's loop. The runs themselves go on with the next operator."""
+        """Stops the runs' background work. The runs themselves go on with the next operator."""
         for uid in list(self._runs):
             await self._runs.pop(uid).close(is_over=False)
 
@@ -87,18 +87,18 @@ class ScenarioReconciler:
         except StorageError as error:
             return await self._wait_for_room(scenario, error)
         before = progress_of(status)
-        world = KubernetesWorld(self._services, scenario, run, status.seed)
-        seen = await world.observe()
+        environment = KubernetesWorld(self._services, scenario, run, status.seed)
+        observed = await environment.observe()
         await run.find_secrets()
-        run.note_faults(fault.record for fault in seen.faults.values())
-        step = plan(scenario.metadata.name, scenario.spec, before, seen, self._services.clock.now())
-        problem = await self._perform(world, step)
+        run.note_faults(fault.record for fault in observed.faults.values())
+        step = plan(scenario.metadata.name, scenario.spec, before, observed, self._services.clock.now())
+        problem = await self._perform(environment, step)
         step = replace(step, progress=_masked(step.progress, run.secrets.masker))
         now = rfc3339(self._services.clock.now())
-        record_step(run.recorder, scenario, before, step.progress, seen, now)
-        if step.progress.phase == "Fault" and (new := record_warnings(run.recorder, scenario, seen, now)):
+        record_step(run.recorder, scenario, before, step.progress, observed, now)
+        if step.progress.phase == "Fault" and (new := record_warnings(run.recorder, scenario, observed, now)):
             status.warnings = list(dict.fromkeys([*(status.warnings or ()), *new]))[:MAX_WARNINGS]
-        await self._write(scenario, run, step, seen, problem)
+        await self._write(scenario, run, step, observed, problem)
         if step.progress.phase == "Done":
             await self._close_run(scenario.metadata.uid)
         return step.requeue_after_s
@@ -113,14 +113,14 @@ class ScenarioReconciler:
         return NO_ROOM_AGAIN_S
 
     async def _tidy(self, scenario: Scenario) -> float | None:
-        """A cleanup that failed when the run was done is retried."""
+        """Repeats the cleanup of a finished run, and returns when to check again if something was left."""
         if not cleans_up(scenario.spec, scenario.status.verdict):
             return None
         return TIDY_AGAIN_S if await clean_up(self._services, scenario) else None
 
     async def _perform(self, world: KubernetesWorld, step: Step) -> str:
-        """Does what is to be done; says what did not work, which is asked for again."""
-        problems = []
+        """Performs the step's actions, and describes those that failed, which will be retried."""
+        problems: list[str] = []
         for action in step.actions:
             try:
                 async with asyncio.timeout(ACTION_TIMEOUT_S):
@@ -158,11 +158,17 @@ class ScenarioReconciler:
         now = self._services.clock.now()
         done = progress.phase == "Done"
         accepted = not progress.refused
+        if accepted:
+            accepted_reason = "Accepted"
+        elif progress.in_use:
+            accepted_reason = "SystemInUse"
+        else:
+            accepted_reason = "Refused"
         values: list[tuple[str, bool, str, str]] = [
             (
                 "Accepted",
                 accepted,
-                "Accepted" if accepted else "SystemInUse" if progress.in_use else "Refused",
+                accepted_reason,
                 progress.refused or "the scenario can run",
             ),
             (
@@ -215,6 +221,9 @@ class ScenarioReconciler:
 
 
 def _masked(progress: Progress, masker: Masker) -> Progress:
-    """The status has masked reasons, so the next step does not recognise one, and adds it again."""
+    """Returns the progress with its reasons masked and without duplicates.
+
+    The status has masked reasons, so the next step does not recognise an unmasked one and adds it again.
+    """
     reasons = tuple(dict.fromkeys(map(masker.mask, progress.reasons)))
     return replace(progress, reasons=reasons, refused=masker.mask(progress.refused))

@@ -66,12 +66,12 @@ def _kinds_of_faults() -> Iterable[str]:
 
 
 def _writers() -> list[str]:
-    """The kinds of systems whose members write histories by themselves."""
+    """Returns the kinds of systems whose members write their own histories."""
     return [kind for kind, system in SYSTEMS.items() if system.clients.histories is not None]
 
 
 def _maybe_services() -> list[str]:
-    """The kinds of systems whose pods the lab did not make."""
+    """Returns the kinds of systems whose pods the lab did not create."""
     return [kind for kind, system in SYSTEMS.items() if system.topology.selects is not None]
 
 
@@ -234,7 +234,7 @@ class SystemChange(Model):
 
 
 def _replicas_left_out() -> dict[str, int]:
-    """How many members a system has whose manifest does not say, by the kinds whose `replicas` they are."""
+    """Returns the default number of members of each kind of system that is scaled by `replicas`."""
     resources = {kind: system.resource for kind, system in SYSTEMS.items()}
     specs = {
         kind: resource.model_fields["spec"].annotation

@@ -1,8 +1,8 @@
-"""Which runs stay in the artifact store: bounded in number, in size and in age.
+"""Decides which runs stay in the artifact store, which is limited in number, size and age.
 
-The bounds are for runs that are over. What is under way is never removed and comes on top (see
-`collection.capacity.make_room`), so the volume needs room for both. The newest run that is over
-stays even if it alone were larger than the bound: somebody is about to read it.
+The limits apply to finished runs. A run in progress is never removed and comes on top (see
+`collection.capacity.make_room`), so the volume needs room for both. The newest finished run stays even if it
+alone exceeds the limit, because somebody is about to read it.
 """
 
 import asyncio
@@ -39,26 +39,26 @@ class Bounds:
 
     runs: int
     size: int
-    """Bytes, of all together."""
+    """The total size of all finished runs, in bytes."""
     age_s: float
-    """Since the run's end."""
+    """The time since a run's end."""
 
 
 def longest_history(settings: Settings) -> int:
-    """The size limit of one history in bytes: the whole volume, which is half as large again as the bound."""
+    """Returns the size limit of one history: the whole volume, which is 1.5 times the retention limit."""
     return settings.keep_bytes * 3 // 2
 
 
 def beyond(over: Sequence[StoredRun], bounds: Bounds, now: datetime) -> list[StoredRun]:
     """Returns the runs to delete, oldest first: those too old, and those displaced by newer ones."""
-    gone: list[StoredRun] = []
+    expired: list[StoredRun] = []
     count, size, full = 0, 0, False
     for run in sorted(over, key=_ended, reverse=True):
         count, size = count + 1, size + run.size
         full = full or count > bounds.runs or (size > bounds.size and count > 1)
         if full or (now - _ended(run)[0]).total_seconds() > bounds.age_s:
-            gone.append(run)
-    return gone[::-1]
+            expired.append(run)
+    return expired[::-1]
 
 
 def begun(scenario: Scenario, now: datetime, masker: Masker) -> RunSummary:
@@ -75,7 +75,7 @@ def begun(scenario: Scenario, now: datetime, masker: Masker) -> RunSummary:
 
 
 def under_way(run: StoredRun, scenario: Mapping[str, Any] | None) -> bool:
-    """Whether the Scenario of this run is still there and not done."""
+    """Returns whether the Scenario of this run still exists and is not done."""
     if scenario is None or scenario["metadata"].get("uid") != run.summary.uid:
         return False
     return bool((scenario.get("status") or {}).get("phase") != "Done")
@@ -90,7 +90,7 @@ def as_of_now(run: StoredRun, scenario: Mapping[str, Any] | None) -> RunSummary:
 
 
 def ending(run: StoredRun, scenario: Mapping[str, Any] | None, now: datetime) -> RunSummary:
-    """How a run that is not under way ended: as its Scenario says, else as its verdict does."""
+    """Returns the summary of a run that has ended, from its Scenario's status or else from its verdict."""
     document = read_verdict(run.path)
     if scenario is not None and scenario["metadata"].get("uid") == run.summary.uid:
         status = scenario.get("status") or {}
@@ -117,9 +117,9 @@ def ending(run: StoredRun, scenario: Mapping[str, Any] | None, now: datetime) ->
 
 
 class RunRetention:
-    """Writes down how runs ended and removes what is beyond the bounds. One for the operator's life.
+    """Records how runs ended, and removes those beyond the limits. The operator has one for its whole life.
 
-    Starts once the cache is filled: what is not in it counts as deleted.
+    Start it only once the cache is filled, because a Scenario that is not in the cache counts as deleted.
     """
 
     def __init__(self, services: Services, store: RunStore) -> None:
@@ -131,8 +131,7 @@ class RunRetention:
         services.cache.listen(self._notice)
 
     async def run(self) -> None:
-        """Applies retention at the start, after a run ends or is deleted, and every TIDY_S, until
-        cancelled."""
+        """Prunes at the start, after a run ends or is deleted, and periodically, until it is cancelled."""
         while True:
             self._changed.clear()
             try:
@@ -144,11 +143,11 @@ class RunRetention:
                     await self._changed.wait()
 
     async def tidy(self) -> list[StoredRun]:
-        """One pass; returns the runs that were removed."""
-        found = await asyncio.to_thread(self._store.runs)
+        """Records the end of finished runs, removes those beyond the limits, and returns the removed ones."""
+        stored = await asyncio.to_thread(self._store.runs)
         # Read before the cache, so a run that begins now is not among them.
-        over = [await self._settled(run) for run in found if not under_way(run, self._scenario(run))]
-        removed = beyond(over, self._bounds, self._services.clock.now())
+        finished = [await self._settled(run) for run in stored if not under_way(run, self._scenario(run))]
+        removed = beyond(finished, self._bounds, self._services.clock.now())
         for run in removed:
             summary = run.summary
             log.info("removing the artifacts of %s/%s (%s)", summary.namespace, summary.name, summary.uid)

@@ -6,6 +6,7 @@ import importlib.metadata
 import platform
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 from pathlib import Path
 
 import msgspec
@@ -67,7 +68,11 @@ from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 
 class OngoingRun:
-    """Created when the scenario is first reconciled by this process; closed when it is done or deleted."""
+    """The operator's state for one run.
+
+    It is created when this process first reconciles the scenario, and closed when the scenario is done or
+    deleted.
+    """
 
     def __init__(
         self,
@@ -94,7 +99,7 @@ class OngoingRun:
         self.missed = 0
         self._shaped = False
         self.kubernetes = ""
-        """The API server's version; empty until it was asked."""
+        """The API server's version. Empty until it has been fetched."""
         self.history_refused = ""
         """Why the history is permanently unavailable; otherwise empty."""
         self.plain: dict[Key, Plain] = {}
@@ -122,9 +127,9 @@ class OngoingRun:
         usage_agents = agents if scenario.spec.keeps_resource_usage else None
         self.usage = UsageSampler(usage_agents, read_spec(self._spec), directory, self._list_workload_pods)
         self.secrets = secrets
-        """See `find_secrets`."""
+        """See `refresh_secrets`."""
         self._secret_settings: tuple[str, ...] | None = None
-        """What the load has declared; None until it has."""
+        """The settings that the load has declared secret. None until it has done so."""
         self._secrets_outdated = False
         self._services = services
         self._namespace = scenario.metadata.namespace
@@ -147,14 +152,16 @@ class OngoingRun:
             self._hurry.enter_context(services.members.hurried(key))
 
     async def find_secrets(self) -> None:
-        """Brings `secrets` up to date. To be awaited before anything of the run is stored."""
+        """Brings `secrets` up to date. Await this before anything of the run is stored."""
         if self._secrets_outdated:
             self.secrets = await asyncio.to_thread(Secrets, self._spec, self._secret_settings)
             self.recorder.masker, self._secrets_outdated = self.secrets.masker, False
 
     def note_load(self, name: str, status: LoadStatus | None) -> None:
-        """Keeps what the load alone knows, as long as it can be asked. `name`: of the LoadTest, empty where
-        there is none."""
+        """Remembers what only the load knows, while its status is still available.
+
+        `name` is that of the LoadTest, or empty if there is none.
+        """
         if status is None:
             return
         if name and not self._load_hurried:
@@ -173,8 +180,8 @@ class OngoingRun:
                 self._first_effects.setdefault(fault.name, fault.does)
 
     def watch_pods(self, scenario: Scenario, faults: Iterable[FaultSeen]) -> None:
-        """Records restarts, and the endpoints of the load's Service. To be called while the load runs."""
-        killed = [container for fault in faults for container in fault.kills]
+        """Records restarts, and the endpoints of the load's Service. Call it while the load runs."""
+        killed = list(chain.from_iterable(fault.kills for fault in faults))
         self._restarts.add(time.time_ns(), self._member_pods(), killed)
         key = loaded_system(scenario)
         if key is not None and (system := self.listening.found.get(key)) is not None:
@@ -183,7 +190,10 @@ class OngoingRun:
                 self.endpoints.start(port.service)
 
     async def ask_nodes(self, nemesis: Nemesis, namespace: str, members: Iterable[str]) -> None:
-        """Adds to `left_out`. Called before each fault, because a pod may have moved to another node."""
+        """Adds the faults that the members' nodes cannot do to `left_out`.
+
+        It is called before each fault, because a pod may have moved to another node.
+        """
         if self._agents is None:
             return
         pods = filter(None, (self._services.cache.get("Pod", namespace, name) for name in members))
@@ -195,22 +205,21 @@ class OngoingRun:
             self._report(sentence)
 
     def note_programs(self) -> None:
-        self.programs.refresh(
-            self.listening.found, (pod for each in self.plain.values() for pod in each.pods)
-        )
+        plain_pods = chain.from_iterable(plain.pods for plain in self.plain.values())
+        self.programs.refresh(self.listening.found, plain_pods)
 
     def _pods(self, scenario: Scenario) -> Iterator[Object]:
-        """The pods of the run's systems and of its load, with those that its faults are removing."""
-        wanted = [(self._namespace, load_pod_name(load_name(scenario)))]
+        """Yields the pods of the run's systems and of its load, and those that its faults are removing."""
+        keys = [(self._namespace, load_pod_name(load_name(scenario)))]
         for fault in see_faults(scenario, self._services.cache).values():
             removed = fault.record.replacement.removed if fault.record.replacement else ()
-            wanted += [(self._namespace, pod.name) for pod in removed]
+            keys += [(self._namespace, pod.name) for pod in removed]
         for key, manifest in self.listening.found.items():
-            wanted += [(key.namespace, name) for name in SYSTEMS[key.kind].topology.members(manifest)]
-        return filter(None, (self._services.cache.get("Pod", *each) for each in dict.fromkeys(wanted)))
+            keys += [(key.namespace, name) for name in SYSTEMS[key.kind].topology.members(manifest)]
+        return filter(None, (self._services.cache.get("Pod", *pod_key) for pod_key in dict.fromkeys(keys)))
 
     def unready(self, progress: Progress, faults: Iterable[FaultRecord]) -> tuple[Unready, ...]:
-        """The user's own containers that the faults have left unready; none before the settling."""
+        """Returns the user's own containers that the faults have left unready. Empty before the settling."""
         healed = progress.started_at("Settle")
         if healed is None or not (onsets := [parse_time(fault.onset) for fault in faults if fault.onset]):
             return ()
@@ -246,7 +255,7 @@ class OngoingRun:
         self._standbys = {pod["metadata"]["name"] for pod in pods} - ready_pods(pods)
 
     def _list_workload_pods(self) -> Iterator[tuple[str, Object]]:
-        """Yields the pods of the run's systems, each after the name of its workload or else of its system."""
+        """Yields the pods of the run's systems, as (name of the workload or else the system, pod)."""
         for key, manifest in self.listening.found.items():
             for name in SYSTEMS[key.kind].topology.members(manifest):
                 if pod := self._services.cache.get("Pod", key.namespace, name):
@@ -256,21 +265,19 @@ class OngoingRun:
         return self._member_pods(EXTERNAL_SYSTEM_KIND)
 
     def _member_pods(self, kind: str | None = None) -> list[Object]:
-        """The pods of the run's systems, or of those of one kind."""
-        wanted = {
-            (key.namespace, name)
-            for key, manifest in self.listening.found.items()
-            if kind in (None, key.kind)
-            for name in SYSTEMS[key.kind].topology.members(manifest)
-        }
-        return [pod for each in sorted(wanted) if (pod := self._services.cache.get("Pod", *each))]
+        """Returns the pods of the run's systems, optionally only of the systems of one kind."""
+        keys: set[tuple[str, str]] = set()
+        for key, manifest in self.listening.found.items():
+            if kind in (None, key.kind):
+                keys.update((key.namespace, name) for name in SYSTEMS[key.kind].topology.members(manifest))
+        return [pod for pod_key in sorted(keys) if (pod := self._services.cache.get("Pod", *pod_key))]
 
     @property
     def history_collected(self) -> bool:
         return (self.directory / HISTORY_FILE).exists()
 
     def verdict(self) -> VerdictDocument | None:
-        """The judge's, once it is there."""
+        """Returns the judge's verdict, or None if it has not been written yet."""
         try:
             return msgspec.json.decode((self.directory / VERDICT_FILE).read_bytes(), type=VerdictDocument)
         except FileNotFoundError:
@@ -288,11 +295,11 @@ class OngoingRun:
         """Adds a progress event while the history is being fetched."""
         if self.transfer.running:
             with contextlib.suppress(FileNotFoundError):
-                size = sum(part.stat().st_size for part in self.directory.glob(f"{HISTORY_FILE}*"))
+                size = sum(file.stat().st_size for file in self.directory.glob(f"{HISTORY_FILE}*"))
                 self._report(f"fetching the history: {size >> 20:,} MiB")
 
     def awaits_chatter(self, faults: Sequence[FaultRecord]) -> bool:
-        """See `RunTraffic.needs_more_time`. Tells the user why the run waits."""
+        """Returns `RunTraffic.needs_more_time`, and tells the user the first time why the run waits."""
         waits = self.traffic.needs_more_time(faults)
         if waits and not self._has_awaited_chatter:
             self._has_awaited_chatter = True
@@ -300,7 +307,7 @@ class OngoingRun:
         return waits
 
     def awaits_drain(self) -> bool:
-        """Whether `noLeaks` needs the run to settle for longer. Tells the user the first time."""
+        """Returns whether `noLeaks` needs the run to settle for longer, and tells the user the first time."""
         waits = self.usage.needs_more_time()
         if waits and not self._has_awaited_drain:
             self._has_awaited_drain = True
@@ -313,10 +320,11 @@ class OngoingRun:
     def write(
         self, scenario: Scenario, progress: Progress, faults: tuple[FaultRecord, ...], seed: int
     ) -> None:
-        """`run.json` as it is now; before the judge reads it, events are placed on the history's clock."""
+        """Writes `run.json` and the resource samples with the run's current state."""
         self.note_programs()
         if any(fault.replacement for fault in faults):
-            # The others now name successors, which did not exist at the onset that a story tells of.
+            # The other faults' descriptions now name successors, which did not exist at the onset that the
+            # story describes.
             faults = tuple(
                 msgspec.structs.replace(fault, does=self._first_effects.get(fault.name, fault.does))
                 for fault in faults
@@ -332,7 +340,7 @@ class OngoingRun:
             active=self.listening.active,
             versions=self._versions(scenario),
         )
-        members = {name for names in record.members.values() for name in names}
+        members = set[str]().union(*record.members.values())
         record = msgspec.structs.replace(
             record,
             substitutions=(*sorted(self.programs.substitutions), *describe_left_out(self.left_out)),
@@ -354,7 +362,7 @@ class OngoingRun:
         write_record(self.directory, without_secrets(record, self.secrets))
 
     async def close(self, *, is_over: bool = True) -> None:
-        """A run that is not over goes on with the next operator."""
+        """Stops the run's background work. Unless `is_over`, saves what the next operator needs to go on."""
         await self.relays.close(remove=is_over)
         self.cpu.close()
         self.usage.close()
@@ -406,6 +414,6 @@ class OngoingRun:
             with contextlib.suppress(importlib.metadata.PackageNotFoundError):
                 versions["locust"] = importlib.metadata.version("locust")
         for key, name in names_of(systems_of(scenario)).items():
-            if found := self.programs.by_system[key]:
-                versions[name] = ", ".join(sorted(found))
+            if programs := self.programs.by_system[key]:
+                versions[name] = ", ".join(sorted(programs))
         return versions

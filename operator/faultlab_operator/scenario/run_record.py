@@ -46,8 +46,10 @@ def run_record(
     active: Mapping[Key, Set[str]],
     versions: Mapping[str, str],
 ) -> RunRecord:
-    """The record as it is now. `found` has the systems in their current state, and `active` the members that
-    emitted events in the run."""
+    """Returns the record of a run in its current state.
+
+    `systems` has the systems' current manifests, and `active` the members that emitted events in the run.
+    """
     manifests = {**_as_written(scenario), **found}
     names = names_of(systems_of(scenario))
     members = {
@@ -59,16 +61,20 @@ def run_record(
         if key in names and (gone := reporters - {*members.get(names[key], ())})
     }
     loaded = loaded_system(scenario)
-    sides = {}
+    sides: dict[str, tuple[tuple[str, ...], ...]] = {}
     if loaded is not None:
         under_load, serves = members.get(names[loaded], ()), SYSTEMS[loaded.kind].clients.serves_clients
         if loaded.kind == EXTERNAL_SYSTEM_KIND:  # A Deployment's pods may have had other names under a fault.
             under_load += passing.get(names[loaded], ())
-        sides = {
-            fault.name: tuple(side for side in client_sides(fault, under_load) if any(map(serves, side)))
-            for fault in faults
-        }
+        for fault in faults:
+            fault_sides = client_sides(fault, under_load)
+            sides[fault.name] = tuple(side for side in fault_sides if any(map(serves, side)))
     sticky = SYSTEMS[loaded.kind].clients.sticky(manifests[loaded]) if loaded and loaded in manifests else ()
+    workloads: dict[str, str] = {}
+    for key in names:
+        if key in manifests:
+            by_member = SYSTEMS[key.kind].topology.workloads(manifests[key])
+            workloads.update((member, workload.name) for member, workload in by_member.items())
     return RunRecord(
         scenario=scenario.metadata.name,
         namespace=scenario.metadata.namespace,
@@ -90,12 +96,7 @@ def run_record(
         load_shaped=load.shaped,
         versions=dict(versions),
         sticky=tuple(sticky),
-        workloads={
-            member: workload.name
-            for key in names
-            if key in manifests
-            for member, workload in SYSTEMS[key.kind].topology.workloads(manifests[key]).items()
-        },
+        workloads=workloads,
     )
 
 
@@ -106,21 +107,22 @@ def names_of(systems: Sequence[Key]) -> dict[Key, str]:
 
 
 def corrupted_pods(faults: Sequence[FaultRecord]) -> tuple[str, ...]:
-    """The targets of those actions that a nemesis draws only for systems with checksums."""
+    """Returns the pods whose files a fault corrupted: the targets of actions that need checksums."""
     pods: set[str] = set()
     for fault in faults:
         action = fault.spec.get("action")
         if isinstance(action, Mapping) and any(
-            each.needs_checksums and action.get(each.name) for each in FAULTS[fault.kind].nemesis
+            drawable.needs_checksums and action.get(drawable.name) for drawable in FAULTS[fault.kind].nemesis
         ):
             pods.update(fault.pods or ())
     return tuple(sorted(pods))
 
 
 def client_sides(fault: FaultRecord, members: tuple[str, ...]) -> tuple[tuple[str, ...], ...]:
-    """The sides that clients were to reach under the fault; `members` are those of the loaded system.
+    """Returns the sets of members that clients were meant to reach during the fault.
 
-    Every member is a side of its own where a cut leaves no two, and all are one where no network is cut.
+    `members` are those of the system under load. If a cut does not split them in two, each member is a side
+    of its own. If no network is cut, they all form one side.
     """
     if not fault.cut_off:
         return tuple((name,) for name in members) if fault.cut_edges else (members,)
@@ -130,19 +132,22 @@ def client_sides(fault: FaultRecord, members: tuple[str, ...]) -> tuple[tuple[st
 
 
 def _as_written(scenario: Scenario) -> dict[Key, dict[str, Any]]:
-    """The scenario's own systems, with their defaults."""
-    found = {}
+    """Returns the manifests of the scenario's own systems, with their defaults filled in."""
+    manifests: dict[Key, dict[str, Any]] = {}
     for key, system in own_systems(scenario).items():
         if is_plain(key.kind):
             continue
         manifest = system_manifest(scenario, system)
-        found[key] = {**manifest, "spec": with_defaults(system.kind, manifest["spec"])}
-    return found
+        manifests[key] = {**manifest, "spec": with_defaults(system.kind, manifest["spec"])}
+    return manifests
 
 
 def _as_it_ran(scenario: Scenario, manifests: Mapping[Key, Mapping[str, Any]]) -> dict[str, Any]:
-    """The scenario's spec with all defaults, and the systems that it found beside its own."""
-    spec = {**scenario.spec.wire(), "expect": [each.wire() for each in scenario.spec.expectations]}
+    """Returns the scenario's spec with all defaults, and with the external systems after its own."""
+    spec = {
+        **scenario.spec.wire(),
+        "expect": [expectation.wire() for expectation in scenario.spec.expectations],
+    }
     for system in spec["systems"]:
         if not is_plain(system["kind"]):
             system["spec"] = with_defaults(system["kind"], system["spec"])

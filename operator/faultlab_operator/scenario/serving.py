@@ -87,7 +87,7 @@ class ServingMonitor:
             return {}
         standbys = {name for name in self._views if not self._baseline.was_ready.get(name, True)}
         promotions = sum(_is_ready(self._views[name]) for name in standbys)
-        problems = {}
+        problems: dict[str, str] = {}
         for name, view in self._views.items():
             if not self._baseline.was_reachable.get(name, True):
                 continue  # It was down before the faults.

@@ -19,7 +19,7 @@ class Changed(NamedTuple):
 
 
 def changes_of(spec: ScenarioSpec) -> dict[Changed, list[SystemChange]]:
-    """The changes of each system, in the order of their times."""
+    """Returns the changes of each system, ordered by time."""
     changes: dict[Changed, list[SystemChange]] = {}
     for change in sorted(spec.changes, key=lambda change: change.at.ms):
         system = change.system or (None if spec.load is None else spec.load.system)
@@ -29,8 +29,10 @@ def changes_of(spec: ScenarioSpec) -> dict[Changed, list[SystemChange]]:
 
 
 def patch_for(spec: ScenarioSpec, system: Changed, given: int) -> dict[str, Any] | None:
-    """The merge patch that gives a system its next change, of which it has had `given`; None without a
-    further one. The patch also records the count, so no change is applied twice."""
+    """Returns the merge patch for a system's next change after `applied` ones, or None if none is left.
+
+    The patch also records the new count, so that no change is applied twice.
+    """
     changes = changes_of(spec)[system]
     if given >= len(changes):
         return None
@@ -38,14 +40,14 @@ def patch_for(spec: ScenarioSpec, system: Changed, given: int) -> dict[str, Any]
 
 
 def given_to(obj: Mapping[str, Any]) -> int:
-    """How many changes a system has had."""
+    """Returns how many of the scenario's changes have been applied to a system."""
     return int((obj["metadata"].get("annotations") or {}).get(CHANGED, 0))
 
 
 def changed_manifests(scenario: Scenario) -> list[dict[str, Any]]:
-    """Every system as each of its changes makes it."""
+    """Returns the manifest of each changed system after each of its changes."""
     own = {Changed(key.kind, key.name): system for key, system in own_systems(scenario).items()}
-    manifests = []
+    manifests: list[dict[str, Any]] = []
     for system, changes in changes_of(scenario.spec).items():
         manifest = system_manifest(scenario, own[system])
         for change in changes:

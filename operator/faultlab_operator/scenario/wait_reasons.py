@@ -6,13 +6,13 @@ from faultlab_operator.scenario.world import Observation
 
 
 def waits_for(seen: Observation) -> str:
-    """Which systems are not ready, and what they say; empty when all are."""
-    unready = [(key.name, each.message) for key, each in seen.systems.items() if not each.ready]
+    """Names the systems that are not ready, with their messages. Empty if all are ready."""
+    unready = [(key.name, system.message) for key, system in seen.systems.items() if not system.ready]
     return "; ".join(f"{name}: {message or 'no status yet'}" for name, message in unready)
 
 
 def hopeless_reason(seen: Observation) -> str:
-    """Why the systems cannot become ready; empty while they may."""
+    """Returns why the systems cannot become ready, or an empty string while they may."""
     for system in seen.systems.values():
         if system.hopeless:
             return f"cannot become healthy: {system.complaint}"
@@ -23,9 +23,9 @@ def hopeless_reason(seen: Observation) -> str:
 
 
 def timeout_reason(spec: ScenarioSpec, phase: Phase, seen: Observation) -> str:
-    """Names what the run was waiting for."""
+    """Returns the reason for a run that timed out, which names what it was waiting for."""
     within = f"within the timeout of {spec.timeout}"
-    missing = [key.name for key, each in seen.systems.items() if not each.exists]
+    missing = [key.name for key, system in seen.systems.items() if not system.exists]
     if phase == "Deploy" and missing:
         return f"{', '.join(missing)} could not be created {within}"
     if phase == "Healthy" and waits_for(seen):

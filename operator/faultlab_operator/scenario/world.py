@@ -1,7 +1,7 @@
 """The interface between a scenario's state machine and its world: observations and actions.
 
-The operator implements `World` on Kubernetes; a simulator can implement it under virtual time. All
-actions are safe to repeat: the state machine asks for each again until it observes what it wanted.
+The operator implements `Environment` on Kubernetes, and the simulator under virtual time. All actions are
+safe to repeat: the state machine requests each again until it observes the result.
 """
 
 from collections.abc import Mapping
@@ -16,26 +16,26 @@ from faultlab_operator.core import Key
 from faultlab_operator.systems.contract import DEFAULT_PROFILE
 
 MAX_REASONS = 16
-"""Further ones are dropped: the first say why."""
+"""Further reasons are dropped, since the first ones explain the failure."""
 
 
 @dataclass(frozen=True)
 class Progress:
-    """How far a run is. Survives the operator: it is what the resource's status holds."""
+    """How far a run has got. It is stored in the resource's status, so it survives the operator."""
 
     phase: Phase = "Pending"
     phases: tuple[PhaseRecord, ...] = ()
     reasons: tuple[str, ...] = ()
     """Why the run does not count."""
     refused: str = ""
-    """Why it was not begun at all."""
+    """Why the run was refused before it began. Empty if it was not."""
     in_use: bool = False
-    """Whether it was refused because one of its names is taken, not because it is invalid."""
+    """Whether the run was refused because one of its names is taken, not because it is invalid."""
     broken_off: bool = False
-    """The rest is only healed, collected and judged."""
+    """Whether something went wrong, so that the run is now only healed, collected and judged."""
 
     def started_at(self, phase: Phase) -> datetime | None:
-        record = next((each for each in self.phases if each.name == phase), None)
+        record = next((candidate for candidate in self.phases if candidate.name == phase), None)
         return None if record is None else parse_time(record.started_at)
 
     def because(self, reason: str) -> "Progress":
@@ -45,11 +45,13 @@ class Progress:
         return replace(self, reasons=(*self.reasons, reason))
 
     def enter(self, phase: Phase, now: datetime) -> "Progress":
-        moment = format_time(now)
+        """Returns the progress with the current phase ended, and this one begun."""
+        timestamp = format_time(now)
         done = tuple(
-            each if each.ended_at else PhaseRecord(each.name, each.started_at, moment) for each in self.phases
+            record if record.ended_at else PhaseRecord(record.name, record.started_at, timestamp)
+            for record in self.phases
         )
-        entered = (*done, PhaseRecord(phase, moment, moment if phase == "Done" else None))
+        entered = (*done, PhaseRecord(phase, timestamp, timestamp if phase == "Done" else None))
         return replace(self, phase=phase, phases=entered)
 
     def break_off(self, reason: str, now: datetime) -> "Progress":
@@ -59,48 +61,48 @@ class Progress:
 
 @dataclass(frozen=True)
 class SystemSeen:
-    """One of the systems that the scenario is about."""
+    """The observed state of one of the scenario's systems."""
 
     exists: bool = False
     ready: bool = False
     complaint: str = ""
-    """A problem that keeps it from becoming ready and may not resolve itself."""
+    """A problem that keeps the system from becoming ready, and may not resolve itself."""
     cause: str = ""
-    """Identifies the complaint while its wording changes."""
+    """A key that identifies the complaint even while its wording changes."""
     hopeless: bool = False
-    """Waiting cannot cure the complaint."""
+    """Whether waiting cannot resolve the complaint."""
     failing_probe: str = ""
     """Describes a container that runs but is not ready. That is normal at first, so it is no complaint."""
     alarm: str = ""
     """The first broken invariant that a member reported while the run waited for the system."""
     external: bool = False
-    """The scenario uses it as it found it: it is neither created nor removed."""
+    """Whether the system existed before the run, which neither creates nor removes it."""
     foreign: str = ""
-    """Why the system of this name is not this scenario's; empty when it is, or does not exist."""
+    """Why the system of this name is not this scenario's. Empty if it is, or does not exist."""
     message: str = ""
     changed: int = 0
-    """How many of the scenario's changes it has been given."""
+    """The number of the scenario's changes that have been applied to the system."""
 
 
 @dataclass(frozen=True)
 class LoadSeen:
-    """The scenario's load."""
+    """The observed state of the scenario's load."""
 
     exists: bool = False
     foreign: str = ""
     status: LoadStatus | None = None
     failed: str = ""
-    """Why it will not go on; empty as long as it may."""
+    """Why the load has failed for good. Empty while it may go on."""
     complaint: str = ""
-    """Why its pod does not start, which may still pass."""
+    """Why the load's pod does not start. This may still resolve itself."""
     late_ms: float = DEFAULT_PROFILE.late_ms
-    """From the `LoadProfile` of the system under load."""
+    """See `LoadProfile.late_ms`, of the system under load."""
     min_operations_per_fault: int = DEFAULT_PROFILE.min_operations_per_fault
     """See `LoadProfile.min_operations_per_fault`."""
     defers_writes: bool = False
     """See `LoadProfile.defers_writes`."""
     of_requests: bool = False
-    """It sends requests to a service, at a rate that is the user's to choose."""
+    """Whether the load sends requests to a service, at a rate that the user chooses."""
 
     @property
     def write_problem(self) -> str | None:
@@ -110,29 +112,29 @@ class LoadSeen:
 
 @dataclass(frozen=True)
 class FaultSeen:
-    """One fault of the timeline, as its resource says."""
+    """The observed state of one of the run's faults, from its resource."""
 
     record: FaultRecord
     selected_at: str | None = None
-    """When its sides were chosen."""
+    """When the fault's targets were chosen."""
     over: bool = False
-    """It is inactive on all nodes, for good."""
+    """Whether the fault is inactive on all nodes, for good."""
     closed: bool = False
-    """It is over, and its heal is proven or given up."""
+    """Whether the fault is over, and its heal is either proven or given up."""
     refused: str = ""
-    """Why it was never injected, for good."""
+    """Why the fault was refused and will never be injected. Empty if it was not."""
     interrupted: str = ""
     kills: frozenset[str] = frozenset()
-    """The ids of the containers that it has lately ended on purpose."""
+    """The ids of the containers that the fault has recently ended on purpose."""
 
 
 @dataclass(frozen=True)
 class Observation:
-    """Everything at one moment."""
+    """Everything that the state machine knows about a run at one time."""
 
     systems: dict[Key, SystemSeen] = field(default_factory=dict)
     refusals: tuple[str, ...] | None = None
-    """Why the scenario cannot be carried out as it is written; None until that was tried."""
+    """Why the scenario cannot run as written. None until the dry run has been made."""
     load: LoadSeen = LoadSeen()
     faults: dict[str, FaultSeen] = field(default_factory=dict)
     seed: int = 0
@@ -142,25 +144,25 @@ class Observation:
     recovered_for: int | None = None
     """The index of the latest `CheckRecovery` that found all members caught up."""
     lagging: str = ""
-    """Why the latest `CheckRecovery` did not."""
+    """Why the latest `CheckRecovery` found that the members had not caught up."""
     awaits_members: bool = False
     """Whether a member of the store has yet to serve again before the settling may end."""
     starting: bool = False
-    """After the faults, a container of the user's own pods runs and may yet become ready again."""
+    """Whether a container of the user's own pods runs after the faults, and may yet become ready again."""
     starved_start_s: float = 0.0
     """The time for which the killed pods have been short of CPU since the last heal."""
     last_requests: Mapping[str, int] = field(default_factory=dict)
     """How many requests have completed in the periods `after` and `settle`, where the world counts them."""
     draining: bool = False
-    """`noLeaks` waits for a container's resource usage to return to its level."""
+    """Whether `noLeaks` waits for a container's resource usage to return to its level."""
     holds_load: bool = False
-    """The pods' traffic is still being measured without the load."""
+    """Whether the load must wait, because the pods' traffic is still being measured without it."""
     awaits_relays: bool = False
-    """The relays of the timeline's HTTP faults are not yet in place."""
+    """Whether the relays of the timeline's HTTP faults are not yet in place."""
     awaits_chatter: bool = False
-    """The load has ended, and it is still being measured whether some thin traffic goes on without it."""
+    """Whether the run is still measuring if some sparse traffic goes on after the load has ended."""
     awaited_chatter_s: float = 0.0
-    """How long that has taken."""
+    """How long the run has waited for that measurement."""
     history_collected: bool = False
     history_refused: str = ""
     """Why the history can never be collected; empty while it may."""
@@ -178,7 +180,7 @@ class Observation:
 
 @dataclass(frozen=True)
 class DryRun:
-    """Find out whether everything that the scenario would create is taken. Nothing is created."""
+    """Checks whether everything that the scenario would create is accepted. Nothing is created."""
 
 
 @dataclass(frozen=True)
@@ -193,26 +195,26 @@ class ApplyLoad:
 
 @dataclass(frozen=True)
 class CreateFault:
-    """Planned fault number `index` becomes the fault `name`."""
+    """Creates planned fault number `index` under this name."""
 
     index: int
     name: str
     begins_at: datetime | None = None
-    """None: at once."""
+    """When the fault is to begin. None means at once."""
     duration: str | None = None
     """Replaces the planned duration of a fault that is extended."""
 
 
 @dataclass(frozen=True)
 class CheckRecovery:
-    """Find out whether the system under load has caught up, so that fault `index` may begin."""
+    """Checks whether the system under load has caught up, so that fault `index` may begin."""
 
     index: int
 
 
 @dataclass(frozen=True)
 class ChangeSystem:
-    """Give the system the next of its changes, of which it has had `changed`."""
+    """Applies the system's next change. `changed` is the number that have been applied already."""
 
     system: Key
     changed: int
@@ -220,7 +222,7 @@ class ChangeSystem:
 
 @dataclass(frozen=True)
 class HealFault:
-    """End it before its time."""
+    """Ends a fault before its time."""
 
     name: str
 
@@ -234,7 +236,7 @@ class OfferAtMost:
 
 @dataclass(frozen=True)
 class BeginPlan:
-    """Have the load's shape and stop conditions count from now on."""
+    """Tells the load to start its shape and its stop conditions."""
 
 
 @dataclass(frozen=True)
@@ -244,21 +246,21 @@ class FinishLoad:
 
 @dataclass(frozen=True)
 class CollectHistory:
-    """Fetch the history, and record it with the run's progress."""
+    """Fetches the history, and records it with the run's progress."""
 
     progress: Progress
 
 
 @dataclass(frozen=True)
 class Judge:
-    """Record the run's progress and start the judge."""
+    """Records the run's progress and starts the judge."""
 
     progress: Progress
 
 
 @dataclass(frozen=True)
 class Cleanup:
-    """Remove systems and load; the verdict and what it rests on stay."""
+    """Removes the systems and the load. The verdict and the run's files stay."""
 
 
 Action: TypeAlias = (
@@ -285,4 +287,4 @@ class World(Protocol):
         """Returns the current state of the world."""
 
     async def perform(self, action: Action) -> None:
-        """Does it, or raises; it is asked for again until it is observed to be done."""
+        """Performs the action, or raises. It is requested again until its result is observed."""

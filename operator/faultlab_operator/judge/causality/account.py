@@ -1,4 +1,4 @@
-"""The same events in three orders, as sentences and tables. Pure."""
+"""Builds the report section that shows the same events in three orders. Pure."""
 
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -19,10 +19,11 @@ MOST_OF_A_HOST: Final = 3
 NEAR_NS: Final = 2 * NS_PER_S
 
 Lettered = Sequence[tuple[str, Stamped]]
+"""Events, each with the letter that stands for it in the tables."""
 
 
 def account(order: Order, since_ns: int) -> ReportSection:
-    """The sentences count all events. The tables show a few from `since_ns` on, on the history's clock."""
+    """Returns sentences about all events, and tables of a few from `since_ns` on the history's clock."""
     total, inversion = counted(len(order.events), "event"), worst(order.by_wall_clock)
     if inversion is None:
         by_wall = f"Sorted by wall clock, none of the members' {total} comes before one of its causes."
@@ -39,8 +40,10 @@ def account(order: Order, since_ns: int) -> ReportSection:
         f"Only vector clocks also tell which events are concurrent: {order.concurrent_pairs:,} of "
         f"{counted(order.pairs, 'pair')}."
     )
-    shown = sorted(_sample(order, inversion, since_ns), key=lambda each: (each.wall_ns, each.clocks.lamport))
-    lettered = list(zip(ascii_uppercase, shown, strict=False))
+    sample = sorted(
+        _sample(order, inversion, since_ns), key=lambda event: (event.wall_ns, event.clocks.lamport)
+    )
+    lettered = list(zip(ascii_uppercase, sample, strict=False))
     return ReportSection(
         story=(by_wall, by_lamport, by_vector),
         headline=(by_wall, by_vector),
@@ -49,8 +52,8 @@ def account(order: Order, since_ns: int) -> ReportSection:
 
 
 def worst(inversions: Sequence[Inversion]) -> Inversion | None:
-    """The one with the widest gap, which is where the effect followed most directly."""
-    return max(inversions, key=lambda each: each.gap_ns, default=None)
+    """Returns the inversion with the widest gap, which is where the effect followed most directly."""
+    return max(inversions, key=lambda inversion: inversion.gap_ns, default=None)
 
 
 def describe_inversion(inversion: Inversion) -> str:
@@ -61,13 +64,16 @@ def describe_inversion(inversion: Inversion) -> str:
 
 
 def clock_time(event: Stamped) -> str:
-    """What the member's wall clock showed, in UTC."""
+    """Returns the time of day that the member's wall clock showed, in UTC."""
     return event.clocks.wall_time[11:23]
 
 
 def _sample(order: Order, inversion: Inversion | None, since_ns: int) -> list[Stamped]:
-    """The inversion and a few events of each host around it; news before details, and no message twice."""
-    recent = [each for each in order.events if (each.event.time_ns or 0) >= since_ns] or order.events
+    """Chooses the inversion and a few events of each host around it.
+
+    Elections come first and details last. No message is chosen twice.
+    """
+    recent = [stamped for stamped in order.events if (stamped.event.time_ns or 0) >= since_ns] or order.events
     focus_ns = (inversion.effect.event.time_ns or 0) if inversion else since_ns
 
     def distance_ns(each: Stamped) -> int:
@@ -76,43 +82,41 @@ def _sample(order: Order, inversion: Inversion | None, since_ns: int) -> list[St
     def rank(each: Stamped) -> tuple[bool, bool, int]:
         return not is_election(each.event), each.event.weight == "detail", distance_ns(each)
 
-    ranked = sorted([each for each in recent if distance_ns(each) <= NEAR_NS] or recent, key=rank)
+    ranked = sorted([stamped for stamped in recent if distance_ns(stamped) <= NEAR_NS] or recent, key=rank)
     chosen = list(inversion or ())
-    for most in range(1, MOST_OF_A_HOST + 1):
-        for each in ranked:
+    for per_host in range(1, MOST_OF_A_HOST + 1):
+        for candidate in ranked:
             taken = Counter(other.clocks.host for other in chosen)
-            is_new = all(other.event.message != each.event.message for other in chosen)
-            if len(chosen) < MOST_SHOWN and taken[each.clocks.host] < most and is_new:
-                chosen.append(each)
+            is_new = all(other.event.message != candidate.event.message for other in chosen)
+            if len(chosen) < MOST_SHOWN and taken[candidate.clocks.host] < per_host and is_new:
+                chosen.append(candidate)
     return chosen
 
 
 def _events(shown: Lettered) -> TableRecord:
-    hosts = host_labels(each.clocks.host for _, each in shown)
-    rows = tuple(
-        (
-            letter,
-            each.event.message,
-            clock_time(each),
-            str(each.clocks.lamport),
-            f"[{', '.join(str(each.clocks.vector.get(host, 0)) for host in hosts)}]",
+    hosts = host_labels(stamped.clocks.host for _, stamped in shown)
+    rows: list[tuple[str, ...]] = []
+    for letter, stamped in shown:
+        vector = ", ".join(str(stamped.clocks.vector.get(host, 0)) for host in hosts)
+        rows.append(
+            (letter, stamped.event.message, clock_time(stamped), str(stamped.clocks.lamport), f"[{vector}]")
         )
-        for letter, each in shown
-    )
     heads = ("event", "what happened", "wall clock", "Lamport", f"vector [{', '.join(hosts.values())}]")
-    return TableRecord("Some events with their clocks, sorted by wall clock", heads, rows)
+    return TableRecord("Some events with their clocks, sorted by wall clock", heads, tuple(rows))
 
 
 def _orders(shown: Lettered) -> TableRecord:
     by_lamport = sorted(shown, key=lambda pair: (pair[1].clocks.lamport, pair[1].clocks.host))
     concurrent = [
-        (a, b) for (a, one), (b, other) in combinations(shown, 2) if one.clocks.concurrent_with(other.clocks)
+        (a, b)
+        for (a, first), (b, second) in combinations(shown, 2)
+        if first.clocks.concurrent_with(second.clocks)
     ]
-    silent = f", but it does not show that {names(concurrent[0])} are concurrent" if concurrent else ""
+    caveat = f", but it does not show that {names(concurrent[0])} are concurrent" if concurrent else ""
     unordered = _grouped(concurrent, lambda first, others: f"{first} with {others}")
     rows = (
-        ("wall clock", " ".join(letter for letter, _ in shown), _judged(shown, silent)),
-        ("Lamport time", " ".join(letter for letter, _ in by_lamport), _judged(by_lamport, silent)),
+        ("wall clock", " ".join(letter for letter, _ in shown), _judged(shown, caveat)),
+        ("Lamport time", " ".join(letter for letter, _ in by_lamport), _judged(by_lamport, caveat)),
         (
             "vector clocks",
             "; ".join(" → ".join(chain) for chain in _chains(by_lamport)),
@@ -123,10 +127,11 @@ def _orders(shown: Lettered) -> TableRecord:
 
 
 def _judged(ordered: Lettered, silent: str) -> str:
+    """Says whether an order puts an event before its cause. `caveat` is appended if it does not."""
     wrong = [
         (a, b)
-        for (a, one), (b, other) in combinations(ordered, 2)
-        if other.clocks.happened_before(one.clocks)
+        for (a, first), (b, second) in combinations(ordered, 2)
+        if second.clocks.happened_before(first.clocks)
     ]
     if not wrong:
         return f"possible: no event comes before a cause{silent}"
@@ -134,15 +139,19 @@ def _judged(ordered: Lettered, silent: str) -> str:
 
 
 def _grouped(pairs: Sequence[tuple[str, str]], words: Callable[[str, str], str]) -> str:
-    """Words the pairs with one first letter together."""
-    firsts = dict.fromkeys(first for first, _ in pairs)
-    return "; ".join(words(first, names([b for a, b in pairs if a == first])) for first in firsts)
+    """Groups pairs of letters by their first letter, and formats each group with `format_group`."""
+    partners: dict[str, list[str]] = {}
+    for first, second in pairs:
+        partners.setdefault(first, []).append(second)
+    return "; ".join(words(first, names(others)) for first, others in partners.items())
 
 
 def _chains(causal: Lettered) -> list[list[str]]:
     """Covers the direct links of happened-before with chains. `causal` has causes before their effects."""
     links = [
-        (a, b) for (a, one), (b, other) in combinations(causal, 2) if one.clocks.happened_before(other.clocks)
+        (a, b)
+        for (a, first), (b, second) in combinations(causal, 2)
+        if first.clocks.happened_before(second.clocks)
     ]
     chains: list[list[str]] = []
     for a, b in links:
@@ -153,4 +162,5 @@ def _chains(causal: Lettered) -> list[list[str]]:
             chains.append([a, b])
         else:
             chain.append(b)
-    return chains + [[letter] for letter, _ in causal if not any(letter in chain for chain in chains)]
+    linked = set[str]().union(*chains)
+    return chains + [[letter] for letter, _ in causal if letter not in linked]

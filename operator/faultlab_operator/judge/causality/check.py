@@ -1,6 +1,7 @@
 """The check `wallClockOrder`: do timestamps agree with happened-before?"""
 
 from collections.abc import Callable, Sequence
+from itertools import chain
 from typing import Final
 
 import msgspec
@@ -23,17 +24,20 @@ class EventOrders:
     def __init__(self, systems: Callable[[], Sequence[SystemRun]]) -> None:
         self._systems = systems
         self.accounts: list[ReportSection] = []
-        """Sentences and tables for the report; none unless the check was asked for."""
+        """The sections for the report. Empty unless the check was run."""
 
     def check(self) -> CheckRecord:
-        """Unknown unless some event happened before one of another member."""
+        """Checks that no event is stamped earlier than one of its causes.
+
+        The result is unknown unless some event happened before an event of another member.
+        """
         orders = [(order, run) for run in self._systems() if (order := Order(run.events)).events]
         self.accounts = [account(order, min(run.faults, default=(0, 0))[0]) for order, run in orders]
-        events = [each for order, _ in orders for each in order.events]
+        events = list(chain.from_iterable(order.events for order, _ in orders))
         if not events:
-            why = "no event carries logical clocks: set logicalClocks: true in the system's spec"
-            return CheckRecord(WALL_CLOCK_ORDER, "unknown", 0, 0.0, why)
-        inversions = [each for order, _ in orders for each in order.by_wall_clock]
+            reason = "no event carries logical clocks: set logicalClocks: true in the system's spec"
+            return CheckRecord(WALL_CLOCK_ORDER, "unknown", 0, 0.0, reason)
+        inversions = list(chain.from_iterable(order.by_wall_clock for order, _ in orders))
         figures = (Figure("eventsMisordered", "Events stamped before a cause", len(inversions), harm=True),)
         if inversion := worst(inversions):
             cause, effect = inversion
@@ -48,14 +52,14 @@ class EventOrders:
                 len(inversions),
                 f"event was stamped {gap} earlier than its cause",
                 f"events were stamped up to {gap} earlier than their causes",
-                (each.effect.event.time_ns for each in inversions),
+                (misordered.effect.event.time_ns for misordered in inversions),
             )
             message = describe_inversion(inversion)
             return CheckRecord(
                 WALL_CLOCK_ORDER, "fail", len(events), 0.0, message, evidence, damage=damage, figures=figures
             )
         if not any(order.spans_hosts for order, _ in orders):
-            why = "no event happened before one of another member, so no two clocks were compared"
-            return CheckRecord(WALL_CLOCK_ORDER, "unknown", 0, 0.0, why)
+            reason = "no event happened before one of another member, so no two clocks were compared"
+            return CheckRecord(WALL_CLOCK_ORDER, "unknown", 0, 0.0, reason)
         held = "no event is stamped earlier than one that happened before it"
         return CheckRecord(WALL_CLOCK_ORDER, "pass", len(events), 0.0, held, figures=figures)

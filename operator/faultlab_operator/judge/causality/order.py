@@ -17,7 +17,7 @@ class Stamped(NamedTuple):
     event: RunEvent
     clocks: Stamp
     wall_ns: int
-    """By the member's own clock. The event's `wall_time` is never later than its arrival at the operator."""
+    """The time by the member's own clock. The event's `wall_time`, in contrast, is capped at its arrival."""
 
 
 class Inversion(NamedTuple):
@@ -42,41 +42,51 @@ class Order:
             if event.clocks is not None and event.weight != "checkpoint"
         ]
         self._by_host: dict[str, list[Stamped]] = defaultdict(list)
-        for each in sorted(self.events, key=lambda each: each.clocks.step):
-            self._by_host[each.clocks.host].append(each)
-        self._steps = {host: [each.clocks.step for each in own] for host, own in self._by_host.items()}
+        for stamped in sorted(self.events, key=lambda stamped: stamped.clocks.step):
+            self._by_host[stamped.clocks.host].append(stamped)
+        self._steps: dict[str, list[int]] = {}
+        for host, host_events in self._by_host.items():
+            self._steps[host] = [stamped.clocks.step for stamped in host_events]
         self.pairs = len(self.events) * (len(self.events) - 1) // 2
-        self.concurrent_pairs = self.pairs - sum(sum(self._past(each).values()) for each in self.events)
-        self.by_wall_clock = self._inversions(lambda each: each.wall_ns, ties=False)
+        ordered_pairs = sum(sum(self._past(stamped).values()) for stamped in self.events)
+        self.concurrent_pairs = self.pairs - ordered_pairs
+        self.by_wall_clock = self._inversions(lambda stamped: stamped.wall_ns, ties=False)
         """Each event that is stamped earlier than a cause, with the cause that is stamped latest."""
-        self.by_lamport_time = self._inversions(lambda each: each.clocks.lamport, ties=True)
-        """The same by Lamport time; empty unless the clocks are broken."""
+        self.by_lamport_time = self._inversions(lambda stamped: stamped.clocks.lamport, ties=True)
+        """The inversions by Lamport time. Empty unless the clocks are broken."""
 
     @property
     def spans_hosts(self) -> bool:
         """Whether any event happened before one of another host."""
-        return any(
-            count and host != each.clocks.host
-            for each in self.events
-            for host, count in self._past(each).items()
-        )
+        for stamped in self.events:
+            if any(count and host != stamped.clocks.host for host, count in self._past(stamped).items()):
+                return True
+        return False
 
     def _past(self, event: Stamped) -> dict[str, int]:
-        """How many events of each host happened before this one; they are that host's first."""
-        own, vector = event.clocks.host, event.clocks.vector
+        """Returns how many events of each host happened before this one.
+
+        They are that host's first events.
+        """
+        own_host, vector = event.clocks.host, event.clocks.vector
         return {
-            host: bisect_right(steps, vector.get(host, 0) - (host == own))
+            host: bisect_right(steps, vector.get(host, 0) - (host == own_host))
             for host, steps in self._steps.items()
         }
 
     def _inversions(self, time: Callable[[Stamped], int], *, ties: bool) -> list[Inversion]:
+        """Returns each event whose `time` is before that of a cause.
+
+        With `ties`, an equal time counts too.
+        """
+
         def later(before: Stamped, each: Stamped) -> Stamped:
             return max(each, before, key=time)
 
-        latest = {host: list(accumulate(own, later)) for host, own in self._by_host.items()}
-        found = []
+        latest = {host: list(accumulate(host_events, later)) for host, host_events in self._by_host.items()}
+        inversions: list[Inversion] = []
         for effect in self.events:
             causes = [latest[host][count - 1] for host, count in self._past(effect).items() if count]
             if causes and time(cause := max(causes, key=time)) + ties > time(effect):
-                found.append(Inversion(cause, effect))
-        return found
+                inversions.append(Inversion(cause, effect))
+        return inversions

@@ -1,1 +1,4 @@
-"""Decides single checks, each into a `CheckRecord`; `general` declares those that are no system's own."""
+"""Decides single checks, each into a `CheckRecord`.
+
+`general` declares the checks that apply to any system.
+"""

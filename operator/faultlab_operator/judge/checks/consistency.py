@@ -24,7 +24,7 @@ from faultlab_operator.systems.damage import counted_damage
 
 _RESULTS: dict[str, Literal["pass", "fail"]] = {"valid": "pass", "invalid": "fail"}
 _SHARE_OF_TIME = 0.5
-"""One hard model must leave time for the checks after it."""
+"""The share of the remaining time that one model may use. It must leave time for the checks after it."""
 _COUNTED: Final = {
     "readYourWrites": (
         reads_missing_own_writes,
@@ -37,7 +37,10 @@ _COUNTED: Final = {
         "reads were older than one that their client had made before",
     ),
 }
-"""The models whose violations can be counted, with what follows the number in singular and plural."""
+"""The models whose violations can be counted.
+
+Each has a function that finds them, and the text that follows their number in the singular and the plural.
+"""
 _COUNT_FIGURES: Final = {
     "readYourWrites": ("ownWritesMissed", "Reads without the client's own write"),
     "monotonicReads": ("ownReadsUndone", "Reads older than the client's earlier one"),
@@ -53,13 +56,16 @@ _FIRST_PROOF: Final = {
     "readAtomic": "transaction was missed or seen in part",
     "readCommitted": "read contradicts the order of commits",
 }
-"""What follows "at least 1" for the models of which only one proof is searched."""
+"""The text that follows "at least 1" for the models whose search stops at the first violation."""
 STOP_AT_FIRST_PROOF: Final = frozenset({"linearizable", *_FIRST_PROOF})
 """The checks whose damage is dated by a single instance, however many there are."""
 
 
 def run_consistency_check(run: RecordedRun, deadline: float, gap_ns: int | None, model: str) -> CheckRecord:
-    """`deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing."""
+    """Checks the run's history against a consistency model.
+
+    `deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing.
+    """
     if not run.operations or run.record.load_started_at is None:
         return CheckRecord(model, "unknown", 0, 0.0, "there is no history")
     if gap_ns is not None or not run.record.history_complete:
@@ -67,36 +73,38 @@ def run_consistency_check(run: RecordedRun, deadline: float, gap_ns: int | None,
     limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))
     try:
         run.require_well_formed()
-        found = check_consistency(
+        outcome = check_consistency(
             run.operations, model, time_limit_s=limit_s, healed_ns=_healed_ns(run.record)
         )
     except HistoryError as error:
         return CheckRecord(model, "unknown", 0, 0.0, f"the history is not well formed: {error}")
     evidence = {
-        "anomaly": found.anomaly,
-        "operations": [{**as_evidence(each), "label": describe(each)} for each in found.window],
-        "cycle": msgspec.to_builtins(list(found.cycle)),
-        "premises": msgspec.to_builtins(list(found.premises)),
+        "anomaly": outcome.anomaly,
+        "operations": [
+            {**as_evidence(operation), "label": describe(operation)} for operation in outcome.window
+        ],
+        "cycle": msgspec.to_builtins(list(outcome.cycle)),
+        "premises": msgspec.to_builtins(list(outcome.premises)),
     }
-    result = _RESULTS.get(found.result) or "unknown"
+    result = _RESULTS.get(outcome.result) or "unknown"
     counted_reads = _COUNTED[model][0](run.operations) if model in _COUNTED and result != "unknown" else []
     return CheckRecord(
         model,
         result,
-        found.operations,
-        found.elapsed_ms,
-        _short_message(found),
-        evidence if found.window else None,
-        damage=_damage(found, counted_reads) if result == "fail" else None,
-        figures=_figures(found, len(counted_reads)) if result != "unknown" else (),
+        outcome.operations,
+        outcome.elapsed_ms,
+        _short_message(outcome),
+        evidence if outcome.window else None,
+        damage=_damage(outcome, counted_reads) if result == "fail" else None,
+        figures=_figures(outcome, len(counted_reads)) if result != "unknown" else (),
     )
 
 
 def _short_message(found: ConsistencyResult) -> str:
-    """Names only the step that closes a cycle. The evidence has all of it."""
+    """Returns a message that names only the step that closes a cycle. The evidence has the whole cycle."""
     if not found.cycle:
         return found.message
-    by_index, last = {each.index: each for each in found.window}, found.cycle[-1]
+    by_index, last = {operation.index: operation for operation in found.window}, found.cycle[-1]
     culprit, cycle = describe(by_index[last.before]), f"a cycle of {counted(len(found.cycle), 'operation')}"
     if last.kind == "rw":
         return f"{found.anomaly}: {culprit}, but had to see that {describe(by_index[last.after])} ({cycle})"
@@ -118,15 +126,16 @@ def _damage(found: ConsistencyResult, counted_reads: Sequence[Operation]) -> Dam
         ended = "ended with different values at different members"
         return counted_damage(found.diverged_keys, f"key {ended}", f"keys {ended}")
     # The violation is complete once the last operation of its proof has begun.
-    starts_ns = [max((each.start for each in found.window), default=None)]
+    starts_ns = [max((operation.start for operation in found.window), default=None)]
     if found.consistency in _COUNTED:
-        _, one, more = _COUNTED[found.consistency]
+        _, singular, plural = _COUNTED[found.consistency]
         starts_ns = [read.start for read in counted_reads] or starts_ns
     else:
-        one = more = _FIRST_PROOF[found.consistency]
-    return counted_damage(len(starts_ns), one, more, starts_ns, at_least=True)
+        singular = plural = _FIRST_PROOF[found.consistency]
+    return counted_damage(len(starts_ns), singular, plural, starts_ns, at_least=True)
 
 
 def _healed_ns(record: RunRecord) -> float:
+    """Returns when the last heal was verified: +inf if one never was, and -inf without faults."""
     heals = [fault.heal_verified_at for fault in record.faults if fault.injected_at]
     return max((history_ns(record, at) if at else math.inf for at in heals), default=-math.inf)

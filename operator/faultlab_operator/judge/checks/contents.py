@@ -21,11 +21,11 @@ from faultlab_operator.systems.damage import counted_damage
 
 
 class OfContents(NamedTuple):
-    """Decides a check by the run's `Contents`."""
+    """Decides a check from what the user's own client found in the store."""
 
     workloads: tuple[str, ...]
     one: str
-    """What follows the number of violations if that is 1."""
+    """The text that follows the number of violations if that is 1."""
     more: str
 
 
@@ -90,11 +90,11 @@ _FITTING: Final[dict[str, Collection[str]]] = {
     **dict.fromkeys(ISOLATION, ()),
     "freshReads": ("set", "register", "list-append"),
 }
-"""Other checks fit every workload."""
+"""The workloads that each check fits. Checks that are not listed fit every workload."""
 
 
 def misfit(name: str, workload: str | None) -> str:
-    """Why a load with this `workload` cannot answer the check; empty if it can."""
+    """Returns why a load with this `workload` cannot decide the check, or an empty string if it can."""
     if workload is None:
         needed = names(CONTENT_CHECKS[name].by.workloads) if name in CONTENT_CHECKS else ""
         return needed and f"{name} is for your own client, and its workloads {needed}"
@@ -105,21 +105,29 @@ def misfit(name: str, workload: str | None) -> str:
 
 
 def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckRecord:
-    """From `gap_ns` on, operations may be missing, such as the write of a value that was read."""
+    """Runs one of `CONTENT_CHECKS`.
+
+    From `gap_ns` on, operations may be missing, such as the write of a value that was read.
+    """
     if run.contents is None:
         return CheckRecord(name, "unknown", 0, 0.0, misfit(name, None), exercised=False)
-    found, by = run.contents.violations.get(name), CONTENT_CHECKS[name].by
+    violations, rule = run.contents.violations.get(name), CONTENT_CHECKS[name].by
     if gap_ns is not None:
         return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE)
-    if found is None:
+    if violations is None:
         return as_record(name, CheckOutcome(run.contents.checked), 0.0, "operation", None)
-    damage = counted_damage(found.total, by.one, by.more, [found.proof[-1].start])
-    outcome = CheckOutcome(run.contents.checked, Violation(found.message, found.proof, damage))
-    return as_record(name, outcome, 0.0, "operation", {"operations": list(map(as_evidence, found.proof))})
+    damage = counted_damage(violations.total, rule.one, rule.more, [violations.proof[-1].start])
+    outcome = CheckOutcome(run.contents.checked, Violation(violations.message, violations.proof, damage))
+    return as_record(
+        name, outcome, 0.0, "operation", {"operations": list(map(as_evidence, violations.proof))}
+    )
 
 
 def unless_the_client_is_suspect(found: CheckRecord, name: str, run: RecordedRun) -> CheckRecord:
-    """No order explains a read of a write that failed, but the client may have been wrong to call it so."""
+    """Turns a failed order check into `unknown` if a write that the client called failed was read.
+
+    No order explains such a read, but the client may have been wrong about the failure.
+    """
     if found.result != "fail" or name not in _OF_ORDERS or run.contents is None or not run.contents.refuted:
         return found
     message = f"a write that the client called failed was read, which may be why {found.message}"

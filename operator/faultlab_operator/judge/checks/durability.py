@@ -1,7 +1,7 @@
 """The durability and staleness checks: `acknowledgedWritesKept` and `freshReads`. Pure.
 
-Other than whether there is an order of all operations, these say what became of the data: which writes are
-gone, since when, and who had acknowledged them.
+Linearizability only says whether all operations have an order. These checks say what became of the data:
+which writes are missing, since when, and who had acknowledged them.
 """
 
 import time
@@ -31,7 +31,7 @@ from faultlab_operator.judge.own_client.workloads import COLLECTIONS
 from faultlab_operator.systems.damage import counted_damage, onsets
 
 NOT_SEEN_AGAIN: Final = "notSeenAgain"
-"""In the evidence of a pass: the number of writes of which nobody can tell whether they were lost."""
+"""The key in the evidence of a pass for the number of writes that may or may not have been lost."""
 _REVEAL: Final = (
     "use a load that overwrites nothing, such as mix: {read: 20, write: 0, append: 80}, or for a store "
     "without lists keys: {distribution: sequential, count: 20000}"
@@ -50,14 +50,14 @@ class DurabilityChecks:
     faults: Sequence[Window]
 
     def writes_kept(self) -> CheckRecord:
-        """Whether no read shows that an acknowledged write was gone, in a run in which one could have."""
+        """Checks that no acknowledged write was lost. Passes only if a loss would have shown."""
         name, started = "acknowledgedWritesKept", time.perf_counter()
         kept = self.run.kept
         elapsed_ms = (time.perf_counter() - started) * 1000
         if not self.lost.total and kept.skipped:
             return _describe_divergence(CheckRecord(name, "fail", kept.judged, elapsed_ms), kept.skipped)
-        if not self.lost.total and (doubt := self._why_unknown(kept)):
-            return CheckRecord(name, "unknown", kept.judged, elapsed_ms, doubt)
+        if not self.lost.total and (reason := self._why_unknown(kept)):
+            return CheckRecord(name, "unknown", kept.judged, elapsed_ms, reason)
         message = "the last reads show every acknowledged write, or what was written later"
         figures = self.lost.figures(totals(self.run.operations).last_end_ns)
         record = CheckRecord(name, "pass", kept.judged, elapsed_ms, message, figures=figures)
@@ -79,14 +79,14 @@ class DurabilityChecks:
 
     @cached_property
     def lost(self) -> Losses:
-        """What is gone in the end, and what was gone before later writes covered the loss."""
+        """The writes that are missing in the end, and those whose loss later writes have hidden."""
         kept = self.run.kept
-        covered = [each.write for each in self.run.covered_losses if each.write.index not in self.run.gone]
+        covered = [loss.write for loss in self.run.covered_losses if loss.write.index not in self.run.gone]
         writes = [*kept.gone, *self.run.dropped, *covered]
         return Losses(writes, kept.uncounted, kept.is_complete)
 
     def _why_unknown(self, kept: Kept) -> str:
-        """Empty if the check is decided."""
+        """Returns why the check for lost writes is undecided, or an empty string if it is decided."""
         if self.run.rivals:
             return (
                 f"{names(self.run.rivals)} each claimed to be the leader during the final reads, so "
@@ -94,25 +94,25 @@ class DurabilityChecks:
             )
         if kept.undecided:
             return explain_rejected_reads(self.run.operations, self.run.client_notes) or kept.undecided
-        reveal = _REVEAL_WITH_A_CLIENT.get(self.run.record.workload, _REVEAL)
+        advice = _REVEAL_WITH_A_CLIENT.get(self.run.record.workload, _REVEAL)
         if kept.unread:
             return f"{counted(kept.unread, 'acknowledged write')} cannot be judged: nobody read them later"
         if not kept.judged:
             return "no write was acknowledged on a key that can be judged"
         if kept.covered and not self.run.record.copies_may_lag:
-            return f"{_missed(kept.covered)}, so it was either lost or the read was stale: {reveal}"
-        untested = [name for name, moment in self.run.moments.items() if moment not in kept.tested]
+            return f"{_missed(kept.covered)}, so it was either lost or the read was stale: {advice}"
+        untested = [name for name, point in self.run.moments.items() if point not in kept.tested]
         if untested and self.run.record.workload in COLLECTIONS:
-            return f"a loss could not have shown: the store held nothing during {names(untested)}: {reveal}"
+            return f"a loss could not have shown: the store held nothing during {names(untested)}: {advice}"
         if untested:
             return (
                 f"a loss could not have shown: no write from before {names(untested)} was read afterwards "
-                f"before another replaced it: {reveal}"
+                f"before another replaced it: {advice}"
             )
         return ""
 
     def reads_fresh(self) -> CheckRecord:
-        """Whether each read shows at least what had been acknowledged before it began."""
+        """Checks that each read shows at least what had been acknowledged before it began."""
         name, started = "freshReads", time.perf_counter()
         reads = self.run.staleness
         count = reads.checked
@@ -126,21 +126,26 @@ class DurabilityChecks:
             text = "every read reflects all writes acknowledged before it began"
             return CheckRecord(name, "pass", count, elapsed_ms, text, figures=figures)
         evidence = {
-            "stale": [_stale_evidence(found) for found in reads.first],
+            "stale": [_stale_evidence(stale_read) for stale_read in reads.first],
             "stalest": _stale_evidence(reads.worst),
             "count": reads.stale,
         }
         figures += (
             Figure("stalestRead", "Out of date by up to", reads.worst_ns / NS_PER_MS, "ms", harm=True),
         )
-        by = f"out of date by {'' if reads.stale == 1 else 'up to '}{duration(reads.worst_ns)}"
-        damage = counted_damage(reads.stale, f"read was {by}", f"reads were {by}", reads.starts_ns)
+        how_stale = f"out of date by {'' if reads.stale == 1 else 'up to '}{duration(reads.worst_ns)}"
+        damage = counted_damage(
+            reads.stale, f"read was {how_stale}", f"reads were {how_stale}", reads.starts_ns
+        )
         return CheckRecord(
             name, "fail", count, elapsed_ms, _stale(reads), evidence, damage=damage, figures=figures
         )
 
     def losses(self) -> str:
-        """How many acknowledged writes are gone, from when to when; empty where none is known to be."""
+        """Says how many acknowledged writes were lost, and when.
+
+        Returns an empty string if none is known to be.
+        """
         kept = self.run.kept
         text = [self._gone(kept.gone)] if kept.gone else []
         deletes = sum(write.f == "delete" for write in kept.gone)
@@ -168,7 +173,7 @@ class DurabilityChecks:
         return f"{text}, {which}after {'the network was healed' if cut else 'the fault was over'}"
 
     def _after_a_heal(self, write: Operation) -> bool:
-        """Whether it was acknowledged while nothing was broken any more."""
+        """Returns whether the write was acknowledged after a fault had ended, while no other was active."""
         at = write.completed or write.start
         return any(fault.end_ns <= at for fault in self.faults) and not any(
             fault.holds(at) for fault in self.faults
@@ -176,11 +181,11 @@ class DurabilityChecks:
 
     def _evidence(self, kept: Kept) -> dict[str, Any]:
         covered = self.run.covered_losses
-        gone = [*kept.gone, *(each.write for each in covered)]
+        gone = [*kept.gone, *(loss.write for loss in covered)]
         return {
             "gone": [as_evidence(write) for write in gone[:MAX_SHOWN]],
             "count": len(gone),
-            "missedBy": [as_evidence(each.read) for each in covered[:MAX_SHOWN]],
+            "missedBy": [as_evidence(loss.read) for loss in covered[:MAX_SHOWN]],
             "uncounted": kept.uncounted,
             "afterHeal": sum(1 for write in gone if self._after_a_heal(write)),
             "acknowledgedBy": dict(Counter(write.last_member or "?" for write in gone)),
@@ -189,7 +194,7 @@ class DurabilityChecks:
 
 def _describe_divergence(record: CheckRecord, skipped: Mapping[str, Sequence[Operation]]) -> CheckRecord:
     """Adds the message, damage and evidence for the writes that diverged members have skipped."""
-    clauses = []
+    clauses: list[str] = []
     by_index: dict[int, Operation] = {}
     for member, member_writes in sorted(skipped.items()):
         count = counted(len(member_writes), "acknowledged write")

@@ -55,7 +55,10 @@ class Findings:
         deadline: float,
         audits: Sequence[CheckRecord] = (),
     ) -> None:
-        """`times` and `steady_state` are the subject's. `deadline` is of `time.monotonic()`."""
+        """Takes `times` and `steady_state` from the run's `Subject`.
+
+        `deadline` is a value of `time.monotonic()`.
+        """
         run = measured.run
         self.measured, self.times, self.steady_state = measured, times, steady_state
         self.deadline = deadline
@@ -64,7 +67,9 @@ class Findings:
         self.invariants = check_invariants(run.record, run.events, run.history, self.history.check_part)
         self.starvation = steady_state.starvation
         self.figures = FigureChecks(run, self.starvation)
-        self.orders = EventOrders(lambda: [own for _, _, own in system_runs(run, measured.faults)])
+        self.orders = EventOrders(
+            lambda: [system_run for _, _, system_run in system_runs(run, measured.faults)]
+        )
 
 
 class Expected(NamedTuple):
@@ -73,7 +78,7 @@ class Expected(NamedTuple):
     run: Callable[[ExpectEntry, Findings], CheckRecord]
     """Evaluates an entry of `spec.expect`."""
     safety: bool = False
-    """Its failure is proof of a safety violation, also in a run that does not count otherwise."""
+    """Whether a failure of the check proves a safety violation, even in a run that is otherwise invalid."""
 
 
 def _linearizable(entry: ExpectEntry, findings: Findings) -> CheckRecord:
@@ -182,38 +187,42 @@ def _leader_unchanged(entry: ExpectEntry, findings: Findings) -> CheckRecord:
 
 
 def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
+    """Checks a measured duration, such as the failover, against the entry's `atMost`.
+
+    The result is unknown if sparse writes or a busy machine leave it open whether the limit was exceeded.
+    """
     name = str(entry.check)
-    measure, lasted = findings.times[name], MEASURES[name].by.lasted
+    measure, prefix = findings.times[name], MEASURES[name].by.lasted
     try:
         limit = Duration(entry.at_most or "")
     except ValueError as error:
         raise SpecError(f"expect {name} needs atMost: {error}") from error
     expected = f"at most {milliseconds(limit.ms)} expected"
     if measure.longer_than_ms is not None and measure.longer_than_ms > limit.ms:
-        damage = _too_long(f"{lasted} longer than", measure.longer_than_ms, measure)
+        damage = _too_long(f"{prefix} longer than", measure.longer_than_ms, measure)
         return CheckRecord(name, "fail", 0, 0.0, f"{measure.reason}; {expected}", damage=damage)
     if measure.at_most_ms is not None and measure.at_most_ms <= limit.ms:
-        compared = f"{milliseconds(measure.at_most_ms)} or less, measured from sparse writes; {expected}"
-        return CheckRecord(name, "pass", 0, 0.0, compared)
+        message = f"{milliseconds(measure.at_most_ms)} or less, measured from sparse writes; {expected}"
+        return CheckRecord(name, "pass", 0, 0.0, message)
     if measure.ms is not None:
-        length_ms, damage = measure.ms, _too_long(lasted, measure.ms, measure)
-        compared = f"{milliseconds(length_ms)}, {measure.reason}; {expected}"
+        length_ms, damage = measure.ms, _too_long(prefix, measure.ms, measure)
+        message = f"{milliseconds(length_ms)}, {measure.reason}; {expected}"
         if length_ms <= limit.ms:
-            return CheckRecord(name, "pass", 0, 0.0, compared, held=damage.clause)
+            return CheckRecord(name, "pass", 0, 0.0, message, held=damage.clause)
     elif measure.at_least_ms is not None:
         length_ms = max(measure.at_least_ms, 0.0)
-        damage = _too_long(f"{lasted} at least", length_ms, measure)
-        compared = f"between {length_ms:,.0f} and {measure.at_most_ms:,.0f} ms; {expected}"
+        damage = _too_long(f"{prefix} at least", length_ms, measure)
+        message = f"between {length_ms:,.0f} and {measure.at_most_ms:,.0f} ms; {expected}"
     else:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {measure.reason}")
     if (outage := measure.outage) is not None:
         delay_ms = findings.starvation.delay_ns(outage) / NS_PER_MS
         if delay_ms and length_ms - delay_ms <= limit.ms:
             when = f"of the outage, which may have added {delay_ms:,.0f} ms"
-            return findings.starvation.excuse(CheckRecord(name, "fail", 0, 0.0, compared), [outage], when)
+            return findings.starvation.excuse(CheckRecord(name, "fail", 0, 0.0, message), [outage], when)
     if length_ms <= limit.ms:
-        return CheckRecord(name, "unknown", 0, 0.0, f"{compared}; {measure.reason}")
-    return CheckRecord(name, "fail", 0, 0.0, compared, damage=damage)
+        return CheckRecord(name, "unknown", 0, 0.0, f"{message}; {measure.reason}")
+    return CheckRecord(name, "fail", 0, 0.0, message, damage=damage)
 
 
 def _too_long(words: str, length_ms: float, measure: Measure) -> Damage:
@@ -224,11 +233,11 @@ def _too_long(words: str, length_ms: float, measure: Measure) -> Damage:
 
 def own_checks() -> dict[str, Check[Expected]]:
     """Returns all systems' checks of the clients' operations."""
-    return {
-        name: check.decided(Expected(partial(_own_check, name), safety=True))
-        for system in SYSTEMS.values()
-        for name, check in system.checks.decided_by(OfHistory).items()
-    }
+    checks: dict[str, Check[Expected]] = {}
+    for system in SYSTEMS.values():
+        for name, check in system.checks.decided_by(OfHistory).items():
+            checks[name] = check.decided(Expected(partial(_own_check, name), safety=True))
+    return checks
 
 
 def _model(name: str, held: str, violated: str) -> Check[Expected]:

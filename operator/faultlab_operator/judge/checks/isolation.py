@@ -1,6 +1,7 @@
-"""Counts the anomalies of isolation that a load's `transactions.pattern` provokes, in its story's words.
+"""Counts the isolation anomalies that a load's `transactions.pattern` provokes. Pure.
 
-A check holds only if transactions overlapped in the way that its anomaly needs. Pure.
+Messages use the terms of the pattern's example, such as deposits or doctors. A check passes only if
+transactions overlapped in the way that its anomaly needs.
 """
 
 import time
@@ -38,7 +39,10 @@ class OfPattern(NamedTuple):
     cycle: str
     """The name of the cycle through the transactions of a proof."""
     edges: tuple[tuple[str, str], ...]
-    """Why each has to precede the next, and the last the first: a kind and a reason."""
+    """The (kind, reason) of the dependency by which each transaction of a proof precedes the next.
+
+    The last transaction precedes the first.
+    """
 
 
 _OVERWRITTEN: Final = ("rw", "it read the account without the other's deposit, so it has to come first")
@@ -50,46 +54,55 @@ _APPEND_MISSED: Final = ("rw", "it missed the next one's append, so it has to co
 
 
 def _steps(transaction: Operation, f: str) -> list[Any]:
-    """The values of a committed transaction's reads or appends."""
+    """Returns the values of a committed transaction's reads (`f` is "r") or appends (`f` is "append")."""
     return [value for step, _, value in transaction.result or () if step == f]
 
 
 def _overlapping(group: Group) -> Iterator[tuple[Operation, Operation]]:
     running: list[Operation] = []
     for later in group:
-        running = [each for each in running if (each.end or 0) > later.start]
+        running = [transaction for transaction in running if (transaction.end or 0) > later.start]
         yield from ((earlier, later) for earlier in running)
         running.append(later)
 
 
 def at_risk(groups: Iterable[Group], writers: int) -> int:
-    """Counts the transactions in overlapping pairs of which so many may write."""
-    pairs = (pair for group in groups for pair in _overlapping(group))
-    return len({each.index for pair in pairs if sum(op.is_write for op in pair) == writers for each in pair})
+    """Counts the transactions that are in an overlapping pair with exactly `writers` writing transactions."""
+    indexes: set[int] = set()
+    for group in groups:
+        for earlier, later in _overlapping(group):
+            if earlier.is_write + later.is_write == writers:
+                indexes.update((earlier.index, later.index))
+    return len(indexes)
 
 
 def _overwritten(group: Group) -> list[Operation]:
-    """The deposits that an account lacks in the end, also those that were built on an overwritten one."""
-    deposits = [each for each in group if _steps(each, "append")]
-    last_end = max(each.end or 0 for each in deposits)
-    reads = [each for each in group if each.outcome == "ok" and not each.is_write and each.start > last_end]
+    """Returns the deposits that an account lacks in the end, including those built on an overwritten one."""
+    deposits = [transaction for transaction in group if _steps(transaction, "append")]
+    last_end = max(deposit.end or 0 for deposit in deposits)
+    reads = [op for op in group if op.outcome == "ok" and not op.is_write and op.start > last_end]
     if reads:
         kept = set(_steps(reads[-1], "r")[0])
     else:
         # Without a final read, assume that the version with the most deposits survived.
-        versions = [{*_steps(each, "r")[0], *_steps(each, "append")} for each in deposits]
+        versions = [{*_steps(deposit, "r")[0], *_steps(deposit, "append")} for deposit in deposits]
         kept = max(versions, key=len)
-    return [each for each in deposits if _steps(each, "append")[0] not in kept]
+    return [deposit for deposit in deposits if _steps(deposit, "append")[0] not in kept]
 
 
 def _lost_updates(groups: Sequence[Group]) -> CheckOutcome:
-    """Of the deposits that read the same list and wrote it back, the account can keep only one."""
+    """Finds lost updates. If several deposits read the same list and wrote it back, only one can survive."""
     rivals: dict[tuple[str | None, tuple[str, ...]], list[Operation]] = defaultdict(list)
-    for deposit in (each for group in groups for each in group if _steps(each, "append")):
-        rivals[deposit.key, tuple(_steps(deposit, "r")[0])].append(deposit)
-    clashes = sorted((some for some in rivals.values() if len(some) > 1), key=lambda some: some[1].start)
-    contested = {some[0].key for some in clashes}
-    lost = [deposit for group in groups if group[0].key in contested for deposit in _overwritten(group)]
+    for transaction in chain.from_iterable(groups):
+        if _steps(transaction, "append"):
+            rivals[transaction.key, tuple(_steps(transaction, "r")[0])].append(transaction)
+    clashes = [deposits for deposits in rivals.values() if len(deposits) > 1]
+    clashes.sort(key=lambda deposits: deposits[1].start)
+    contested = {deposits[0].key for deposits in clashes}
+    lost: list[Operation] = []
+    for group in groups:
+        if group[0].key in contested:
+            lost += _overwritten(group)
     amount = len(lost) * ENTRY_DOLLARS
     figures = (Figure("moneyVanished", "Money that vanished", amount, "dollars", harm=True),)
     if not clashes:
@@ -101,35 +114,39 @@ def _lost_updates(groups: Sequence[Group]) -> CheckOutcome:
         f"{dollars(ENTRY_DOLLARS)} more, and both committed"
     )
     clause = f"{dollars(amount)} vanished when deposits overwrote each other"
-    damage = Damage(amount, "dollars", clause, onsets(each.start for each in lost))
+    damage = Damage(amount, "dollars", clause, onsets(deposit.start for deposit in lost))
     return CheckOutcome(at_risk(groups, writers=2), Violation(message, (first, second), damage), figures)
 
 
 def _read_skews(groups: Sequence[Group]) -> CheckOutcome:
-    """Every transfer adds one debit and one credit, so an audit must find as many of each."""
-    audits = [each for group in groups for each in group if not each.is_write and each.outcome == "ok"]
-    skewed = [audit for audit in audits if len({len(entries) for entries in _steps(audit, "r")}) > 1]
+    """Finds read skews. Every transfer adds one debit and one credit, so an audit must find equally many."""
+    skewed: list[Operation] = []
+    for transaction in chain.from_iterable(groups):
+        if not transaction.is_write and transaction.outcome == "ok":
+            lengths = {len(entries) for entries in _steps(transaction, "r")}
+            if len(lengths) > 1:
+                skewed.append(transaction)
     figures = (Figure("auditsWrong", "Audits that did not add up", len(skewed), harm=True),)
     if not skewed:
         return CheckOutcome(at_risk(groups, writers=1), figures=figures)
-    audit = min(skewed, key=lambda each: each.start)
+    audit = min(skewed, key=lambda op: op.start)
     debits, credited = _steps(audit, "r")
     halves = {*debits[len(credited) :], *credited[len(debits) :]}
-    transfers = (each for group in groups for each in group if halves.intersection(_steps(each, "append")))
+    transfers = (op for op in chain.from_iterable(groups) if halves.intersection(_steps(op, "append")))
     message = (
         f"at {seconds(audit.start)} an audit of {audit.key} found {dollars(len(debits) * ENTRY_DOLLARS)} "
         f"taken from one account, and {dollars(len(credited) * ENTRY_DOLLARS)} paid into the other"
     )
     saw = "saw a transfer half done"
-    damage = counted_damage(len(skewed), f"audit {saw}", f"audits {saw}", (each.start for each in skewed))
+    damage = counted_damage(len(skewed), f"audit {saw}", f"audits {saw}", (op.start for op in skewed))
     return CheckOutcome(at_risk(groups, writers=1), Violation(message, (audit, *transfers), damage), figures)
 
 
 def _write_skews(groups: Sequence[Group]) -> CheckOutcome:
-    """A doctor leaves only after reading that nobody has, so at most one of them may."""
-    shifts = []
+    """Finds write skews. A doctor leaves only after reading that nobody has, so at most one may leave."""
+    shifts: list[list[Operation]] = []
     for group in groups:
-        leaves = {each.result[-1][1]: each for each in group if _steps(each, "append")}
+        leaves = {op.result[-1][1]: op for op in group if _steps(op, "append")}
         if len(leaves) > 1:
             shifts.append(list(leaves.values()))
     figures = (Figure("shiftsUncovered", "Shifts without a doctor", len(shifts), harm=True),)
@@ -147,29 +164,35 @@ def _write_skews(groups: Sequence[Group]) -> CheckOutcome:
 
 
 def _long_forks(groups: Sequence[Group]) -> CheckOutcome:
-    """Compares every two different snapshots of a group."""
+    """Finds long forks by comparing every two different snapshots of a group."""
     forks: list[tuple[Operation, ...]] = []
     checked = 0
     for group in groups:
-        writers = {entry: each for each in group for entry in _steps(each, "append")}
+        writers: dict[str, Operation] = {}
         snapshots: dict[frozenset[str], Operation] = {}
-        for read in (each for each in group if not each.is_write and each.outcome == "ok"):
-            snapshots.setdefault(frozenset(chain(*_steps(read, "r"))), read)
+        for transaction in group:
+            writers.update(dict.fromkeys(_steps(transaction, "append"), transaction))
+            if not transaction.is_write and transaction.outcome == "ok":
+                snapshots.setdefault(frozenset(chain(*_steps(transaction, "r"))), transaction)
         checked += len(snapshots) if len(snapshots) > 1 and at_risk([group], writers=2) else 0
-        for (one, first), (other, second) in combinations(snapshots.items(), 2):
-            if is_long_fork(one, other):
-                proof = (writers.get(min(one - other)), first, writers.get(min(other - one)), second)
+        for (first_entries, first), (second_entries, second) in combinations(snapshots.items(), 2):
+            if is_long_fork(first_entries, second_entries):
+                first_writer = writers.get(min(first_entries - second_entries))
+                second_writer = writers.get(min(second_entries - first_entries))
+                proof = (first_writer, first, second_writer, second)
                 forks.append(tuple(filter(None, proof)))
     figures = (Figure("longForks", "Pairs of snapshots that disagree", len(forks), harm=True),)
     if not forks:
         return CheckOutcome(checked, figures=figures)
-    first, second = (each for each in forks[0] if not each.is_write)
+    first, second = (op for op in forks[0] if not op.is_write)
     message = (
         f"at {seconds(second.start)} a reader at {first.last_member} saw one commit without another, and a "
         f"reader at {second.last_member} saw the other without the one"
     )
-    how = "of snapshots disagreed on the order of two commits"
-    damage = counted_damage(len(forks), f"pair {how}", f"pairs {how}", (fork[-1].start for fork in forks))
+    clause = "of snapshots disagreed on the order of two commits"
+    damage = counted_damage(
+        len(forks), f"pair {clause}", f"pairs {clause}", (fork[-1].start for fork in forks)
+    )
     return CheckOutcome(checked, Violation(message, forks[0], damage), figures)
 
 
@@ -219,26 +242,33 @@ ISOLATION: Final = {
 
 
 def groups_of(operations: Iterable[Operation]) -> list[Group]:
+    """Groups the transactions on lists that committed or were aborted for a conflict, by their key."""
     groups: dict[str | None, list[Operation]] = defaultdict(list)
-    for each in operations:
-        if each.model == LIST_APPEND and (each.outcome == "ok" or each.error in ABORTS.values()):
-            groups[each.key].append(each)
+    for operation in operations:
+        if operation.model == LIST_APPEND and (
+            operation.outcome == "ok" or operation.error in ABORTS.values()
+        ):
+            groups[operation.key].append(operation)
     return list(groups.values())
 
 
 def aborted(groups: Sequence[Group]) -> tuple[Figure, ...]:
-    aborts = [each.outcome != "ok" for group in groups for each in group if each.is_write]
+    """Returns the figure for the share of writing transactions that were aborted, if any wrote."""
+    aborts = [op.outcome != "ok" for op in chain.from_iterable(groups) if op.is_write]
     label = "Writing transactions aborted"
     return (Figure("transactionsAborted", label, sum(aborts) / len(aborts), "share"),) if aborts else ()
 
 
 def _evidence(by: OfPattern, proof: Sequence[Operation]) -> dict[str, Any]:
-    """Has no cycle if a transaction is missing from the proof, because its outcome is unknown."""
+    """Serializes a proof.
+
+    It has no cycle if one of its transactions is missing because its outcome is unknown.
+    """
     ring = zip(proof, (*proof[1:], *proof[:1]), strict=True)
     pairs = zip(ring, by.edges, strict=True) if len(proof) == len(by.edges) else ()
     return {
         "anomaly": by.cycle,
-        "operations": [{**as_evidence(each), "label": describe(each)} for each in proof],
+        "operations": [{**as_evidence(operation), "label": describe(operation)} for operation in proof],
         "cycle": [
             {"before": before.index, "after": after.index, "kind": kind, "why": why}
             for (before, after), (kind, why) in pairs
@@ -248,19 +278,19 @@ def _evidence(by: OfPattern, proof: Sequence[Operation]) -> dict[str, Any]:
 
 
 def run_isolation_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckRecord:
-    """Runs one of `ISOLATION`. From `gap_ns` on, operations may be missing."""
-    by, started = ISOLATION[name].by, time.perf_counter()
+    """Runs one of `ISOLATION_CHECKS`. From `gap_ns` on, operations may be missing."""
+    rule, started = ISOLATION[name].by, time.perf_counter()
     transactions = run.record.scenario_spec.load.transactions
-    if transactions is None or transactions.pattern != by.pattern:
-        message = f"this load cannot show it: write load.transactions.pattern: {by.pattern}"
+    if transactions is None or transactions.pattern != rule.pattern:
+        message = f"this load cannot show it: write load.transactions.pattern: {rule.pattern}"
         return CheckRecord(name, "unknown", 0, 0.0, message, exercised=False)
     groups = groups_of(run.operations)
-    outcome = by.run(groups)
+    outcome = rule.run(groups)
     outcome = outcome._replace(figures=(*outcome.figures, *aborted(groups)))
     if gap_ns is not None:
         outcome = outcome._replace(undecided=INCOMPLETE)
     elif not outcome.checked:
         outcome = outcome._replace(undecided=NO_OVERLAP)
     proof = outcome.violation.proof if outcome.violation else ()
-    evidence = _evidence(by, [each for each in proof[: len(by.edges)] if isinstance(each, Operation)])
+    evidence = _evidence(rule, [step for step in proof[: len(rule.edges)] if isinstance(step, Operation)])
     return as_record(name, outcome, (time.perf_counter() - started) * 1000, "operation", evidence)

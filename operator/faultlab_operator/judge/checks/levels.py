@@ -35,9 +35,12 @@ _WORDS: Final = {
     "strongReadCommitted": "strong read committed",
     "strongSnapshotIsolation": "strong snapshot isolation",
 }
-"""By the check's name. Plain `readCommitted` is among the consistency models."""
+"""Each level's name in a sentence, by the check's name.
+
+Plain `readCommitted` is a consistency model instead.
+"""
 CHECKED_LEVELS: Final = {
-    name: LEVELS.get(name) or LEVELS[words.replace(" ", "-")] for name, words in _WORDS.items()
+    name: LEVELS.get(name) or LEVELS[title.replace(" ", "-")] for name, title in _WORDS.items()
 }
 
 LEVEL_CHECKS: Final = {
@@ -45,32 +48,39 @@ LEVEL_CHECKS: Final = {
         name=name,
         question=CHECKED_LEVELS[name].question,
         details="Needs a load with `transactions`, or the workload `list-append`.",
-        held=f"the transactions met {words}",
-        violated=f"the transactions broke {words}",
+        held=f"the transactions met {title}",
+        violated=f"the transactions broke {title}",
         anomaly=f"{name}Violated",
-        by=words,
+        by=title,
     )
-    for name, words in _WORDS.items()
+    for name, title in _WORDS.items()
 }
-"""`by` is the level's name in a sentence."""
+"""The checks of isolation levels, by name. Their `by` is the level's name in a sentence."""
 
 
 def _transactions(operations: Sequence[Operation]) -> list[Operation]:
-    """In Elle's form. The load invokes a read without its steps, so one without an answer says nothing."""
+    """Returns the transactions on lists in Elle's format.
+
+    A read without a response is left out: the load invokes reads without their steps, so it says nothing.
+    """
     return [
-        msgspec.structs.replace(each, f="txn", key=None, value=each.value or each.result)
-        for each in operations
-        if each.model == LIST_APPEND and (each.value or each.result)
+        msgspec.structs.replace(op, f="txn", key=None, value=op.value or op.result)
+        for op in operations
+        if op.model == LIST_APPEND and (op.value or op.result)
     ]
 
 
+def _has_write(transaction: Operation) -> bool:
+    return any(step[0] != "r" for step in transaction.value)
+
+
 def _blind_spot(transactions: Sequence[Operation], level: str) -> str:
-    """Why a database at the next weaker level would have run these transactions just as well, if it would."""
-    writers = [each.value for each in transactions if any(step[0] != "r" for step in each.value)]
+    """Returns why the next weaker level would have run these transactions as well, or ""."""
+    writers = [transaction.value for transaction in transactions if _has_write(transaction)]
     if CHECKED_LEVELS[level].rule < Rule.SNAPSHOT:
         return ""
     if CHECKED_LEVELS[level].rule == Rule.SNAPSHOT:
-        if any(len(steps) > 1 for steps in writers) or len({each.last_member for each in transactions}) > 1:
+        if any(len(steps) > 1 for steps in writers) or len({op.last_member for op in transactions}) > 1:
             return ""
         return "on one server, transactions of one statement cannot tell this level from read committed"
     for steps in writers:
@@ -80,7 +90,10 @@ def _blind_spot(transactions: Sequence[Operation], level: str) -> str:
 
 
 def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name: str) -> CheckRecord:
-    """`deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing."""
+    """Checks the run's transactions against the isolation level `name`.
+
+    `deadline` is a value of `time.monotonic()`. From `gap_ns` on, operations may be missing.
+    """
     transactions = _transactions(run.operations)
     if not transactions:
         message = "the load ran no transactions on lists: write load.transactions"
@@ -90,34 +103,38 @@ def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name:
     try:
         run.require_well_formed()
         limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))
-        found = check_isolation(transactions, CHECKED_LEVELS[name].name, time_limit_s=limit_s)
+        outcome = check_isolation(transactions, CHECKED_LEVELS[name].name, time_limit_s=limit_s)
     except HistoryError as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"the history is not well formed: {error}")
     groups = groups_of(run.operations)
     # The errors of a user's own client do not tell a conflict from any other refusal.
     figures = () if run.record.workload else aborted(groups)
-    record = CheckRecord(name, "unknown", found.operations, found.elapsed_ms, found.message, figures=figures)
-    if found.result == "unknown":
+    record = CheckRecord(
+        name, "unknown", outcome.operations, outcome.elapsed_ms, outcome.message, figures=figures
+    )
+    if outcome.result == "unknown":
         return record
-    if found.result == "valid":
+    if outcome.result == "valid":
         # A scenario that expects the anomaly has shown it with this load, under other settings.
-        asked = any(each.check == name for each in run.record.scenario_spec.expect)
-        if asked and (blind := _blind_spot(transactions, name)):
+        is_expected_to_hold = any(entry.check == name for entry in run.record.scenario_spec.expect)
+        if is_expected_to_hold and (blind := _blind_spot(transactions, name)):
             message = f"{blind}: write load.transactions.pattern: random"
             return msgspec.structs.replace(record, message=message, exercised=False)
         if at_risk(groups, writers=1) or at_risk(groups, writers=2):
             return msgspec.structs.replace(record, result="pass")
         return msgspec.structs.replace(record, message=NO_OVERLAP, exercised=False)
-    forbidden = [each for each in found.anomalies if CHECKED_LEVELS[name].includes(LEVELS[each.level])]
-    anomaly = next((each for each in forbidden if each.cycle), forbidden[0])
+    forbidden = [
+        candidate for candidate in outcome.anomalies if CHECKED_LEVELS[name].includes(LEVELS[candidate.level])
+    ]
+    anomaly = next((candidate for candidate in forbidden if candidate.cycle), forbidden[0])
     evidence = {
         "anomaly": anomaly.title,
-        "operations": [{**as_evidence(each), "label": describe(each)} for each in anomaly.transactions],
+        "operations": [{**as_evidence(op), "label": describe(op)} for op in anomaly.transactions],
         "cycle": msgspec.to_builtins(list(as_dependencies(anomaly))),
         "premises": [],
     }
     clause = f"case of {anomaly.title} broke {LEVEL_CHECKS[name].by}"
-    onset_ns = max((each.start for each in anomaly.transactions), default=None)
+    onset_ns = max((op.start for op in anomaly.transactions), default=None)
     damage = counted_damage(1, clause, clause, [onset_ns], at_least=True)
     return msgspec.structs.replace(
         record, result="fail", message=explain(anomaly), evidence=evidence, damage=damage

@@ -26,15 +26,15 @@ def run_system_check(
         run.require_well_formed()
     except HistoryError as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"the history is not well formed: {error}")
-    for system_name, system, own in system_runs(run, faults):
+    for system_name, system, system_run in system_runs(run, faults):
         check = system.checks.decided_by(OfHistory).get(name)
         if check is None or run.record.under_load not in ("", system_name):
             continue
         started = time.perf_counter()
-        outcome = outcome_of(check.by.run(own))
+        outcome = outcome_of(check.by.run(system_run))
         elapsed_ms = (time.perf_counter() - started) * 1000
         proof = outcome.violation.proof if outcome.violation else ()
-        shown = [as_evidence(each) for each in proof[:MAX_EVIDENCE] if isinstance(each, Operation)]
-        evidence = {"operations": shown, "count": len(proof)}
+        operations = [as_evidence(step) for step in proof[:MAX_EVIDENCE] if isinstance(step, Operation)]
+        evidence = {"operations": operations, "count": len(proof)}
         return as_record(name, outcome, elapsed_ms, "operation", evidence)
     return CheckRecord(name, "unknown", 0, 0.0, "the system under load does not have this check")

@@ -13,7 +13,11 @@ _NOTHING: Final = {
 
 
 def as_record(name: str, outcome: CheckOutcome, elapsed_ms: float, noun: str, evidence: Any) -> CheckRecord:
-    """`noun` is what the check looked at, and `evidence` the serialized proof of its violation."""
+    """Converts a check's outcome into its record.
+
+    `noun` is what the check examined: "event" or "operation". `evidence` is the serialized proof of a
+    violation.
+    """
     checked, violation, figures = outcome.checked, outcome.violation, outcome.figures
     if violation is not None:
         message, damage = violation.message, violation.damage

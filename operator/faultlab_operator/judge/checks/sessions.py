@@ -24,6 +24,7 @@ class _Due:
         return self.version is not None and read.version is not None and read.version < self.version
 
     def learn(self, operation: Operation, *, is_list: bool) -> None:
+        """Adds what the operation wrote or read to what later reads must show."""
         if is_list:
             self.elements |= _elements(operation.value if operation.is_write else operation.result)
         elif operation.version is not None:
@@ -31,31 +32,34 @@ class _Due:
 
 
 def reads_missing_own_writes(operations: Iterable[Operation]) -> list[Operation]:
-    """The reads that lack a write which had been acknowledged to their own session."""
+    """Returns the reads that lack a write which had been acknowledged to their own session."""
     return list(_forgetful_reads(operations, of_writes=True))
 
 
 def reads_going_back(operations: Iterable[Operation]) -> list[Operation]:
-    """The reads that lack what their session had read before."""
+    """Returns the reads that lack something that their session had read before."""
     return list(_forgetful_reads(operations, of_writes=False))
 
 
 def _forgetful_reads(operations: Iterable[Operation], *, of_writes: bool) -> Iterator[Operation]:
+    """Yields the reads that miss their session's earlier writes if `of_writes`, or else its earlier reads."""
     lists: set[str | None] = set()
-    due: dict[tuple[int | str, str | None], _Due] = {}
+    required_by_session: dict[tuple[int | str, str | None], _Due] = {}
     for operation in operations:
         if operation.f == "append":
             lists.add(operation.key)
         if operation.outcome != "ok" or is_transaction(operation):
             continue
-        own = due.setdefault((session_of(operation), operation.key), _Due())
-        if not operation.is_write and own.is_missed_by(operation):
+        required = required_by_session.setdefault((session_of(operation), operation.key), _Due())
+        if not operation.is_write and required.is_missed_by(operation):
             yield operation
         if operation.is_write == of_writes:
-            own.learn(operation, is_list=operation.key in lists)
+            required.learn(operation, is_list=operation.key in lists)
 
 
 def _elements(value: object) -> set[str]:
-    """A list is read as a list, or as its elements in one text, each with a comma at its end."""
-    items = value if isinstance(value, list) else ("" if value is None else str(value)).split(",")
-    return {str(item).removesuffix(",") for item in items} - {""}
+    """Returns the elements of a list, given as a real list or as text with a comma after each."""
+    if value is None:
+        return set()
+    elements = value if isinstance(value, list) else str(value).split(",")
+    return {str(element).removesuffix(",") for element in elements} - {""}

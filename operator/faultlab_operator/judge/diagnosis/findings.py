@@ -55,10 +55,14 @@ class Findings:
 def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Findings:
     """Analyzes the diagnostics in a run's directory. Raises RecordError if a file is damaged."""
     containers, logs, responses = read_containers(directory), read_logs(directory), read_responses(directory)
-    records = [record for log in logs.containers for record in read_records(log)]
+    records: list[LogRecord] = []
+    for log in logs.containers:
+        records += read_records(log)
     records.sort(key=lambda record: record.time_ns)
     timeline = _build_timeline(run, verdict)
-    targets = {pod for fault in run.record.faults for pod in fault.cut_off or fault.pods or ()}
+    targets: set[str] = set()
+    for fault in run.record.faults:
+        targets.update(fault.cut_off or fault.pods or ())
     errors = find_new_errors(records, timeline, targets) if timeline else []
     crashes = sorted(filter(_is_crash, containers.terminations), key=lambda crash: crash.time_ns)
 
@@ -75,7 +79,7 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Fin
     elif verdict.verdict != "Pass":
         has_faults = timeline is not None and timeline.fault_ns is not None
         if timeline and not has_faults and responses.responses:
-            # The service answered with errors before any fault was injected.
+            # The service responded with errors before any fault was injected.
             quoted, response = errors[:1], _pick_response(responses.responses, run, timeline)
         if crashes and (not has_faults or run.record.crashes or run.record.not_serving):
             # The log of the latest restart may not have been collected yet.
@@ -130,12 +134,16 @@ def _explain_crash(crash: Termination | None, records: Sequence[LogRecord]) -> l
     if crash is None or crash.cause not in ("exited", "startupProbe"):
         return []
     container = crash.pod, crash.pod_uid, crash.container, crash.instance
-    own = [
+    container_records = [
         record
         for record in records
         if (record.log.pod, record.log.pod_uid, record.log.container, record.log.instance) == container
     ]
-    last = [record for record in own if record.time_ns >= own[-1].time_ns - MAX_EXIT_DELAY_NS]
+    last = [
+        record
+        for record in container_records
+        if record.time_ns >= container_records[-1].time_ns - MAX_EXIT_DELAY_NS
+    ]
     return [find_last_error(last)] if last else []
 
 

@@ -72,7 +72,7 @@ def parse_message(lines: Sequence[str]) -> Message:
 def normalize(text: str) -> str:
     """Returns a key that is equal for messages which differ only in ids, numbers, times or quoted words.
 
-    HTTP statuses are kept, because a 503 is news in a log that has always had 404s.
+    HTTP statuses are kept, because a 503 is significant in a log that has always had 404s.
     """
     return " ".join([_VARIABLE.sub("#", text), *_STATUS.findall(text)])
 
@@ -138,15 +138,16 @@ def _read_fields(fields: Mapping[str, Any]) -> tuple[Severity, str, str]:
     """Returns the severity, the message and the stack trace of a structured record."""
     level = next((str(fields[key]).lower() for key in _LEVEL_KEYS if key in fields), "")
     level = {"40": "warning", "50": "error", "60": "fatal"}.get(level, level)  # pino and bunyan
-    parts, traces = [], []
+    first_lines: list[str] = []
+    traces: list[str] = []
     for key in (*_MESSAGE_KEYS, *_ERROR_KEYS, *_STACK_KEYS):
         value = fields.get(key)
         if isinstance(value, dict):
             value = next((value[name] for name in (*_STACK_KEYS, "message") if name in value), None)
         if isinstance(value, str) and value:
             if key not in _STACK_KEYS:
-                parts.append(value.partition("\n")[0])
+                first_lines.append(value.partition("\n")[0])
             if "\n" in value:
                 traces.append(value)
-    text = ": ".join(parts)
+    text = ": ".join(first_lines)
     return _rate(level, text), text, "\n".join(traces)

@@ -35,7 +35,7 @@ class Timeline(NamedTuple):
 def find_new_errors(records: Sequence[LogRecord], timeline: Timeline, targets: set[str]) -> list[LoggedError]:
     """Returns up to MAX_ERRORS errors, the best lead first. `targets` are the pods that faults hit."""
     target_workloads = {_get_workload(record) for record in records if record.log.pod in targets}
-    ranked = []
+    ranked: list[tuple[tuple[bool, bool, int, int], list[LogRecord], Timing]] = []
     for occurrences in _group_errors(records):
         earlier = [record for record in occurrences if record.time_ns < timeline.onset_ns]
         later = occurrences[len(earlier) :]
@@ -52,7 +52,7 @@ def find_new_errors(records: Sequence[LogRecord], timeline: Timeline, targets: s
         was_harmless = later[-1].time_ns < timeline.harmful_fault_ns
         rank = was_harmless, is_expected, -first.message.severity, first.time_ns
         ranked.append((rank, later, timing))
-    ranked.sort(key=lambda entry: entry[0])
+    ranked.sort(key=lambda candidate: candidate[0])
     return [_summarize(later, timing) for _, later, timing in ranked[:MAX_ERRORS]]
 
 
@@ -78,7 +78,7 @@ def _find_templates(patterns: set[str]) -> dict[str, str]:
     variants: Counter[str] = Counter()
     for pattern in patterns:
         variants.update(_list_templates(pattern))
-    templates = {}
+    templates: dict[str, str] = {}
     for pattern in patterns:
         best = max(_list_templates(pattern), key=lambda template: variants[template], default=pattern)
         templates[pattern] = best if variants[best] >= MIN_VARIANTS else pattern
@@ -99,7 +99,10 @@ def _get_workload(record: LogRecord) -> str:
 def _were_startup_errors(
     earlier: Sequence[LogRecord], later: Sequence[LogRecord], timeline: Timeline
 ) -> bool:
-    """Tells a service that had to wait for its database from one that prints a complaint at every start."""
+    """Returns whether the occurrences before the fault were only the service waiting for its dependencies.
+
+    That is not so for a service that prints the same complaint at every start.
+    """
     if earlier[-1].time_ns >= timeline.load_ns:
         return False
     return later[0].message.frame is not None or any(

@@ -41,7 +41,7 @@ class LogRecord(NamedTuple):
 
 def read_records(log: ContainerLog) -> list[LogRecord]:
     """Returns the records of a log, in the order of their first lines."""
-    records = []
+    records: list[LogRecord] = []
     ordinary_patterns: dict[object, str] = {}
     for time_ns, lines in sorted(_group_lines(log.lines), key=lambda group: group[0]):
         # Most lines repeat an ordinary message with other numbers, so only the first is parsed.
@@ -58,8 +58,10 @@ def read_records(log: ContainerLog) -> list[LogRecord]:
 
 
 def _group_lines(lines: Sequence[LogLine]) -> Iterator[tuple[int, list[str]]]:
+    """Yields the time and the lines of each record."""
     remaining: list[tuple[int, bool]] = []
-    texts, is_cut = [], False
+    texts: list[str] = []
+    is_cut = False
     for line in lines:
         text = _COLOR.sub("", line.text) + (" …" if line.truncated else "")
         is_cut |= line.cut_before
@@ -89,6 +91,7 @@ def _group_lines(lines: Sequence[LogLine]) -> Iterator[tuple[int, list[str]]]:
 
 
 def _continues(record: Sequence[str], line: str, following: Sequence[str]) -> bool:
+    """Returns whether the line belongs to the record. `following` are the next few lines."""
     if line.endswith(PYTHON_HEADER) and not line.lstrip().startswith("|"):
         return any(previous.startswith(_CHAIN) for previous in record[-2:]) or _announces_trace(record)
     if not line or line[0] in " \t" or line.startswith(_CONTINUATIONS) or _POSTGRES_DETAIL.search(line):

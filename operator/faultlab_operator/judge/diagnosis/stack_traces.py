@@ -42,7 +42,7 @@ class StackTrace(NamedTuple):
 
 
 def parse_stack_trace(lines: Sequence[str]) -> StackTrace | None:
-    """Returns None if the lines contain no stack frame."""
+    """Returns the exception and the innermost application frame, or None if the lines have no frame."""
     if len(lines) < 2:
         return None
     return _parse_python(lines) or _parse_jvm_or_node(lines) or _parse_go(lines)

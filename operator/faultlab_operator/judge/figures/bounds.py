@@ -20,7 +20,7 @@ from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.contract import ReportSection, Sentence
 
 MARGIN_NS: Final = 500 * NS_PER_MS
-"""Left out at both ends of a period: injecting, healing and polling a member all take time."""
+"""The time left out at both ends of a period, since injecting, healing and polling all take time."""
 _TIMED: Final = ("throughput", "latencyMs", "followerLag")
 _PHASES: Final = {"warmUp": "WarmUp", "settle": "Settle"}
 
@@ -33,6 +33,7 @@ class FigureChecks:
         self._sentences: list[Sentence] = []
 
     def check(self, entry: ExpectEntry) -> CheckRecord:
+        """Checks a figure of one period against the entry's bounds, or its ratio to that of `relativeTo`."""
         figure, during, baseline = entry.check or "", entry.during or "", entry.relative_to
         name = f"{figure} during {during}"
         try:
@@ -42,26 +43,28 @@ class FigureChecks:
             return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
         if not divisor:
             return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: it was 0 during {baseline}")
-        stated = Stated(self._run.record, figure, during, value)
+        figure_value = Stated(self._run.record, figure, during, value)
         value /= divisor
         ratio = f", {value:.2f} times the figure during {baseline}" if baseline else ""
-        holds = float(entry.at_least or 0) <= value <= float(entry.at_most or "inf")
+        is_within_bounds = float(entry.at_least or 0) <= value <= float(entry.at_most or "inf")
         message = f"{text}{ratio}; {describe_bounds(entry)} expected"
-        record = CheckRecord(name, "pass" if holds else "fail", 0, 0.0, message)
-        for period in entry.periods if not holds and figure in _TIMED else ():
+        record = CheckRecord(name, "pass" if is_within_bounds else "fail", 0, 0.0, message)
+        for period in entry.periods if not is_within_bounds and figure in _TIMED else ():
             windows = [Window(*_limits(self._run, period))]
             if value and self._starvation.disturbs(windows):
                 return self._starvation.excuse(record, windows, f"during {period}")
-        record = stated.added_to(record, _limits(self._run, during)[:1])
+        record = figure_value.added_to(record, _limits(self._run, during)[:1])
         if not baseline:
             return record
-        compared = stated._replace(period=baseline, value=divisor)
+        compared = figure_value._replace(period=baseline, value=divisor)
         return replace(record, figures=(*compared.figures, *record.figures))
 
     def account(self) -> ReportSection:
-        """Returns a sentence for each figure checked so far. The first two make the headline."""
+        """Returns a report section with a sentence for each figure checked so far. Two make the headline."""
         sentences = tuple(dict.fromkeys(self._sentences))
-        return ReportSection(timed=sentences, headline=tuple(each.text for each in sorted(sentences[:2])))
+        return ReportSection(
+            timed=sentences, headline=tuple(sentence.text for sentence in sorted(sentences[:2]))
+        )
 
     def _measure(self, figure: str, during: str) -> tuple[float, str]:
         start_ns, end_ns = _limits(self._run, during)
@@ -73,13 +76,13 @@ class FigureChecks:
 
 
 def describe_bounds(entry: ExpectEntry) -> str:
-    """`at least 100 and at most 200`."""
+    """Returns an entry's bounds as text, such as `at least 100 and at most 200`."""
     bounds = {"at least": entry.at_least, "at most": entry.at_most}
-    return " and ".join(f"{words} {bound}" for words, bound in bounds.items() if bound)
+    return " and ".join(f"{prefix} {bound}" for prefix, bound in bounds.items() if bound)
 
 
 def period_errors(expect: Sequence[ExpectEntry], faults: int) -> Iterator[str]:
-    """Yields a message for each period that a scenario with so many faults in its timeline lacks."""
+    """Yields a message for each period in `expect` that a timeline of `fault_count` faults lacks."""
     known = [*PERIODS, *_PHASES, *(f"timeline.{index}" for index in range(faults))]
     for index, entry in enumerate(expect):
         for period in entry.periods:
@@ -88,7 +91,10 @@ def period_errors(expect: Sequence[ExpectEntry], faults: int) -> Iterator[str]:
 
 
 def _limits(run: RecordedRun, during: str) -> tuple[int, int]:
-    """Rounded to tenths of a second, so that the story gives the exact period."""
+    """Returns the (start, end) of the named period on the history's clock. Raises Unmeasurable.
+
+    Both are rounded to tenths of a second, so that the story gives the exact period.
+    """
     record = run.record
     start, end = _wall_times(record, during)
     if (
@@ -109,8 +115,10 @@ def _limits(run: RecordedRun, during: str) -> tuple[int, int]:
 
 def _wall_times(record: RunRecord, during: str) -> tuple[str | None, str | None]:
     if during in _PHASES:
-        phases = ((each.started_at, each.ended_at) for each in record.phases if each.name == _PHASES[during])
+        phases = (
+            (phase.started_at, phase.ended_at) for phase in record.phases if phase.name == _PHASES[during]
+        )
         return next(phases, (None, None))
     suffix = fault_suffix(during)
-    faults = ((each.observed_at, each.healed_at) for each in record.faults if each.name.endswith(suffix))
+    faults = ((fault.observed_at, fault.healed_at) for fault in record.faults if fault.name.endswith(suffix))
     return next(faults, (None, None))

@@ -16,7 +16,7 @@ from faultlab_operator.judge.steady.catalog import STEADY
 from faultlab_operator.systems.checks import Check
 
 SAMPLED: Final = "StatusSampled"
-"""The event whose facts are a member's `MemberStatus.sample`."""
+"""The type of the event whose facts are a member's `MemberStatus.sample`."""
 
 
 class Unmeasurable(Exception):
@@ -58,14 +58,14 @@ def _served(operation: Operation) -> bool:
 
 def _throughput(period: Period) -> tuple[float, str]:
     begun = between(period.operations, period.start_ns, period.end_ns)
-    count = sum(_served(each) and (each.completed or 0) < period.end_ns for each in begun)
+    count = sum(_served(op) and (op.completed or 0) < period.end_ns for op in begun)
     rate = count * NS_PER_S / (period.end_ns - period.start_ns)
     return rate, f"clients completed {rate:,.0f} operations/s"
 
 
 def _latency(period: Period) -> tuple[float, str]:
     begun = between(period.operations, period.start_ns, period.end_ns)
-    latencies = [(each.completed or 0) - each.due for each in begun if _served(each)]
+    latencies = [(op.completed or 0) - op.due for op in begun if _served(op)]
     if not latencies:
         raise Unmeasurable("no operation succeeded in this period")
     median_ms = median_low(latencies) / NS_PER_MS
@@ -81,7 +81,7 @@ def _error_rate(period: Period) -> tuple[float, str]:
 
 
 def _leader_values(period: Period, field: str) -> list[int]:
-    """Ignores a deposed leader that still reports."""
+    """Returns a field's values from the samples of the latest term, which ignores a deposed leader."""
     samples = period.samples(field)
     term = max(event.term or 0 for event, _ in samples)
     return [int(sample[field]) for event, sample in samples if (event.term or 0) == term]
@@ -100,14 +100,17 @@ def _voters(period: Period) -> tuple[float, str]:
 
 
 def _per_write(period: Period, counter: str) -> tuple[float, str]:
-    """Sums each member's cost per applied entry. Both counts come from one sample, so its age is no error."""
+    """Returns the sum of the members' costs per applied entry, and a phrase such as "3 members".
+
+    A member's cost and entry count come from the same sample, so a sample's age causes no error.
+    """
     by_member: dict[str | None, list[tuple[RunEvent, dict[str, float]]]] = {}
     for event, sample in period.samples(counter):
         by_member.setdefault(event.subject, []).append((event, sample))
     cost = 0.0
     for member, samples in by_member.items():
-        (began, first), (ended, last) = samples[0], samples[-1]
-        if began.incarnation != ended.incarnation or last["applied"] <= first["applied"]:
+        (first_event, first), (last_event, last) = samples[0], samples[-1]
+        if first_event.incarnation != last_event.incarnation or last["applied"] <= first["applied"]:
             raise Unmeasurable(f"{member} restarted or applied no write in this period")
         cost += (last[counter] - first[counter]) / (last["applied"] - first["applied"])
     return cost, counted(len(by_member), "member")
@@ -124,7 +127,7 @@ def _cpu_per_write(period: Period) -> tuple[float, str]:
 
 
 def _of_operations(name: str, take: Callable[[Period], tuple[float, str]]) -> Check[OverPeriod]:
-    """A check of the steady state, in the same words, for the operations of a store."""
+    """Returns the steady-state check of this name, decided from the operations of a store."""
     return STEADY[name].decided(OverPeriod(take))
 
 

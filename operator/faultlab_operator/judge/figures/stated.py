@@ -1,4 +1,4 @@
-"""States the measured value of a bounded figure, for the lesson. Pure."""
+"""Formats the measured value of a bounded figure for the summary. Pure."""
 
 from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
@@ -18,7 +18,7 @@ class _Words(NamedTuple):
     label: str
     unit: Unit
     clause: str
-    """With places for the `value`, and for what the load sends: `requests` or operations."""
+    """A template with the placeholders `value` and `requests`. The latter may also be "operations"."""
 
 
 _WORDS: Final[Mapping[str, _Words]] = {
@@ -49,21 +49,31 @@ class Stated(NamedTuple):
 
     @property
     def clause(self) -> str:
-        """`31% of requests failed during the fault`."""
-        words = _WORDS[self.check]
-        value = quantity(self.value, words.unit).removesuffix("/s")
-        text = words.clause.format(value=value, requests="requests" if self.run.of_requests else "operations")
+        """A clause such as `31% of requests failed during the fault`."""
+        wording = _WORDS[self.check]
+        value = quantity(self.value, wording.unit).removesuffix("/s")
+        text = wording.clause.format(
+            value=value, requests="requests" if self.run.of_requests else "operations"
+        )
         return f"{text} {self._when}{f' at {self.endpoint}' if self.endpoint else ''}"
 
     @property
     def figures(self) -> tuple[Figure, ...]:
-        """None for one endpoint or a part of the period, since a name means the same in every run."""
-        words = _WORDS[self.check]
-        figure = Figure(f"{self.check}.{self.period}", f"{words.label} {self._when}", self.value, words.unit)
+        """The value as a figure.
+
+        Empty for one endpoint or part of a period, because a figure's name must mean the same in every run.
+        """
+        wording = _WORDS[self.check]
+        figure = Figure(
+            f"{self.check}.{self.period}", f"{wording.label} {self._when}", self.value, wording.unit
+        )
         return (figure,) if self.is_whole and not self.endpoint else ()
 
     def added_to(self, record: CheckRecord, onsets_ns: Iterable[int], but: str = "") -> CheckRecord:
-        """`but` says how a bound was broken that the value itself keeps."""
+        """Returns the record with this value as its figure, and as its `held` clause or its damage.
+
+        `caveat` says how a bound was broken although this value is within it.
+        """
         if record.result == "pass":
             return replace(record, held=self.clause, figures=self.figures)
         if record.result == "unknown":
@@ -87,10 +97,14 @@ class Stated(NamedTuple):
             return known[self.period]
         if len(faults) == 1:
             return "during the fault"
-        place = next(at for at, name in enumerate(faults) if name.endswith(fault_suffix(self.period)))
-        return f"during the {_ORDINALS[place]} fault" if place < len(_ORDINALS) else "during a later fault"
+        position = next(
+            index for index, name in enumerate(faults) if name.endswith(fault_suffix(self.period))
+        )
+        return (
+            f"during the {_ORDINALS[position]} fault" if position < len(_ORDINALS) else "during a later fault"
+        )
 
 
 def fault_suffix(period: str) -> str:
-    """How the name of the fault of `timeline.N` ends."""
+    """Returns the end of the name of the fault that the period `timeline.N` refers to."""
     return f"-fault-{int(period.removeprefix('timeline.')) + 1}"

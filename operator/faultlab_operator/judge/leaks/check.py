@@ -46,7 +46,8 @@ def check_leaks(entry: ExpectEntry, run: RecordedRun, starvation: Starvation) ->
     zero_ns = wall_ns(run.record.load_started_at)
     final_period = Window(usage.end_ns - zero_ns - FINAL_PERIOD_NS, usage.end_ns - zero_ns)
     problems = ["the run had too many containers to record all"] if usage.truncated else []
-    leaks, backlogs = [], []
+    leaks: list[Growth] = []
+    backlogs: list[str] = []
     for container in comparison.containers:
         if problem := _explain_missing_data(container, comparison, usage.error):
             problems.append(problem)
@@ -97,7 +98,10 @@ def _explain_growth(growth: Growth, comparison: UsageComparison) -> str:
 
 
 def _may_be_backlog(growth: Growth, comparison: UsageComparison, run: RecordedRun, period: Window) -> bool:
-    """A backlog changes in size, or is full and fails requests. A leak stays while requests are served."""
+    """Returns whether the growth may be a backlog instead of a leak.
+
+    A backlog changes in size, or is full and fails requests. A leak stays while requests are served.
+    """
     if abs(_measure_drift(growth, comparison)) > MAX_PLATEAU_DRIFT:
         return True
     # Later requests may have been cut off by the end of the load.
@@ -118,7 +122,7 @@ def _measure_drift(growth: Growth, comparison: UsageComparison) -> float:
 
 def _extrapolate_warm_up(growth: Growth, comparison: UsageComparison) -> float:
     """Returns the growth that the trend before the first fault predicts for the end of the run."""
-    rates = []
+    rates: list[float] = []
     for first, second in pairwise(growth.container.samples_before(comparison.onset_ns, TREND_SAMPLES)):
         change = second.get(growth.resource) - first.get(growth.resource)
         rates.append(change / max(1, second.time_ns - first.time_ns))
@@ -127,7 +131,7 @@ def _extrapolate_warm_up(growth: Growth, comparison: UsageComparison) -> float:
 
 def _report_leaks(leaks: Sequence[Growth], comparison: UsageComparison, zero_ns: int) -> CheckRecord:
     leaks = sorted(leaks, key=lambda leak: leak.amount / max(1, leak.tolerance), reverse=True)
-    figures = []
+    figures: list[Figure] = []
     for resource in Resource:
         if total := sum(leak.amount for leak in leaks if leak.resource is resource):
             label = f"{resource.label.capitalize()} not released"
@@ -136,11 +140,11 @@ def _report_leaks(leaks: Sequence[Growth], comparison: UsageComparison, zero_ns:
     waited = duration(comparison.end_ns - comparison.healed_ns)
     workloads = few(sorted({leak.container.workload for leak in leaks}))
     clause = f"{names(workloads)} did not release {names(sorted({leak.resource.label for leak in leaks}))}"
-    changes = defaultdict(list)
+    changes: defaultdict[str, list[str]] = defaultdict(list)
     for leak in leaks:
         limit = quantity(leak.before + leak.tolerance, leak.resource.unit)
         changes[leak.container.label].append(f"{leak.resource.label} {_format_change(leak)} (limit {limit})")
-    details = [f"{label}: {', '.join(parts)}" for label, parts in changes.items()]
+    details = [f"{label}: {', '.join(clauses)}" for label, clauses in changes.items()]
     message = f"{waited} after the heal, {_join(details)}"
     if len({leak.container.workload for leak in leaks if leak.resource is Resource.FILE_DESCRIPTORS}) > 1:
         message += "; an unclosed connection counts at both ends, so look at the caller first"

@@ -22,5 +22,5 @@ NO_LEAKS: Final = Check(
 
 
 def is_leak_check(entry: ExpectEntry) -> bool:
-    """Whether an entry of `spec.expect` names `noLeaks` or its anomaly."""
+    """Returns whether an entry of `spec.expect` names `noLeaks` or its anomaly."""
     return entry.check == NO_LEAKS.name or entry.anomaly == NO_LEAKS.anomaly

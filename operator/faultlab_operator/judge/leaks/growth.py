@@ -55,7 +55,7 @@ class UsageComparison:
     """Applies one entry of `spec.expect` to the samples of a run that has begun to settle."""
 
     def __init__(self, usage: UsageRecord, entry: ExpectEntry, users: int) -> None:
-        """`users` is the load's concurrency. Raises SpecError if the entry has a malformed value."""
+        """Raises SpecError if the entry has a malformed value. `users` is the load's concurrency."""
         assert usage.onsets_ns
         assert usage.healed_ns is not None
         self.onset_ns, self.healed_ns, self.end_ns = usage.onsets_ns[0], usage.healed_ns, usage.end_ns
@@ -95,7 +95,7 @@ class UsageComparison:
 
         The baseline of a new container is the highest one among its workload's containers of that name.
         """
-        growths = []
+        growths: list[Growth] = []
         for resource in Resource:
             if self.is_new(container):
                 before = self._workload_levels.get((container.workload, container.name, resource))

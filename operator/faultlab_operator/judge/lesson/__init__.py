@@ -1,1 +1,1 @@
-"""Makes the top of a verdict: what happened, which fault did it, and what prevents it."""
+"""Builds the summary of a verdict: what happened, which fault caused it, and what prevents it."""

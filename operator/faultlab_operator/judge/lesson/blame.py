@@ -1,7 +1,7 @@
-"""Names the fault that did a run's damage, or says that it cannot be told. Pure.
+"""Names the fault that caused a run's damage, or says that this cannot be determined. Pure.
 
-Each instance of damage (a lost write, a broken order) has a moment at which it began. Its suspects are the
-faults in effect at that moment. The suspects of the largest part of the damage are named.
+Each instance of damage, such as a lost write or a broken order, has a time at which it began. Its suspects
+are the faults in effect at that time. The suspects of the largest share of the damage are named.
 """
 
 import math
@@ -29,16 +29,18 @@ class Suspect(NamedTuple):
     name: str
     window: Window
     sentence: str
-    """What it did to whom, and when: several sentences if it hit its targets at different moments."""
+    """What the fault did to whom, and when. Several sentences if it hit its targets at different times."""
 
 
 class Blame(NamedTuple):
+    """The sentences on the cause of a run's result, and the names of the faults that they blame."""
+
     text: str
     faults: tuple[str, ...] = ()
 
 
 def blame(damages: Sequence[Damage], faults: Sequence[Suspect]) -> Blame:
-    """`faults` are in the order in which they began."""
+    """Names the faults that caused the largest share of the damage. `faults` are ordered by start."""
     if not faults:
         return Blame("No fault was injected.")
     shares = _shares(damages, faults)
@@ -46,10 +48,17 @@ def blame(damages: Sequence[Damage], faults: Sequence[Suspect]) -> Blame:
         return _undated(faults)
     share = max(shares.values())
     # A tie singles nobody out.
-    tied = {fault for some, its in shares.items() if math.isclose(its, share) for fault in some}
+    tied: set[Suspect] = set()
+    for group, group_share in shares.items():
+        if math.isclose(group_share, share):
+            tied.update(group)
     suspects = [fault for fault in faults if fault in tied]
-    is_most = share > 0.5 and not math.isclose(share, 0.5)
-    how_much = "" if len(shares) == 1 else "most of " if is_most else "the largest part of "
+    if len(shares) == 1:
+        how_much = ""
+    elif share > 0.5 and not math.isclose(share, 0.5):
+        how_much = "most of "
+    else:
+        how_much = "the largest part of "
     if not suspects:
         return Blame(f"No fault was needed: {how_much}the damage began before the first one.")
     without_fault = " Some damage began even before any fault." if () in shares else ""
@@ -65,7 +74,7 @@ def blame(damages: Sequence[Damage], faults: Sequence[Suspect]) -> Blame:
 
 
 def withstood(faults: Sequence[Suspect], hardest: str) -> Blame:
-    """For a run without damage: the fault that clients noticed most."""
+    """Describes the cause for a run without damage: `hardest`, the fault that clients noticed most."""
     if not faults:
         return Blame("No fault was injected.")
     sentence = next((fault for fault in faults if fault.name == hardest), faults[-1]).sentence
@@ -75,15 +84,17 @@ def withstood(faults: Sequence[Suspect], hardest: str) -> Blame:
 
 
 def describe_nemesis(faults: Sequence[FaultRecord]) -> str:
-    """`The nemesis drew 3 faults: 2 kills and 1 network partition.`"""
+    """Returns a sentence such as `The nemesis drew 3 faults: 2 kills and 1 network partition.`"""
     kinds = Counter(fault.action or re.sub("(?<=.)([A-Z])", r" \1", fault.kind).lower() for fault in faults)
-    each = [counted(count, kind) for kind, count in kinds.most_common()]
-    return f"The nemesis drew {counted(len(faults), 'fault')}: {names(each)}."
+    counts = [counted(count, kind) for kind, count in kinds.most_common()]
+    return f"The nemesis drew {counted(len(faults), 'fault')}: {names(counts)}."
 
 
 def _shares(damages: Sequence[Damage], faults: Sequence[Suspect]) -> dict[tuple[Suspect, ...], float]:
-    """The share of the damage for each set of suspects. Every kind of damage weighs the same, so that many
-    stale reads do not outweigh one lost write."""
+    """Returns the share of the damage for each set of suspects.
+
+    Every kind of damage weighs the same, so that many stale reads do not outweigh one lost write.
+    """
     dated = [damage for damage in damages if damage.onsets_ns]
     shares: dict[tuple[Suspect, ...], float] = defaultdict(float)
     for damage in dated:
@@ -94,6 +105,7 @@ def _shares(damages: Sequence[Damage], faults: Sequence[Suspect]) -> dict[tuple[
 
 
 def _suspects(onset_ns: int, faults: Sequence[Suspect], may_precede_fault: bool) -> tuple[Suspect, ...]:
+    """Returns the faults that may have caused damage which began at `onset_ns`."""
     recent = tuple(
         fault for fault in faults if fault.window.start_ns <= onset_ns < fault.window.end_ns + AFTERMATH_NS
     )
@@ -117,7 +129,7 @@ def _undated(faults: Sequence[Suspect]) -> Blame:
 
 
 def _describe(faults: Sequence[Suspect]) -> str:
-    """Their sentences, unless there are too many for the top of a verdict."""
+    """Joins the faults' sentences. Returns an empty string if there are too many for a summary."""
     return "".join(f" {fault.sentence}" for fault in faults) if len(faults) <= MOST_DESCRIBED else ""
 
 

@@ -1,4 +1,4 @@
-"""Puts a run's lesson together. Pure."""
+"""Composes the summary of a run's verdict. Pure."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
@@ -26,7 +26,7 @@ MOST_REMARKS: Final = 2
 def compose(
     run: RecordedRun, verdict: Verdict, checks: Sequence[CheckRecord], story: Story, figures: Iterable[Figure]
 ) -> Lesson:
-    """`checks` still have the onsets of their damage."""
+    """Returns the summary of a verdict. `checks` must still have the onsets of their damage."""
     record, spec = run.record, run.record.scenario_spec
     # What an invalid run finds wrong, other than what it was to show, may be the machine's doing.
     damaged = [check for check in checks if check.damage and (verdict == "Fail" or occurred(check))]
@@ -55,19 +55,19 @@ def compose(
 
 
 def _why(spec: RecordedSpec) -> str:
-    """A description is about the scenario as written, and may be untrue with other settings."""
+    """Returns the scenario's description, unless changed settings may have made it untrue."""
     if spec.invocation.settings or spec.invocation.alternative:
         return ""
     return " ".join(spec.description.split())
 
 
 def without_onsets(check: CheckRecord) -> CheckRecord:
-    """For verdict.json, which would otherwise grow with the damage."""
+    """Returns the check without the onsets of its damage, so that verdict.json does not grow with them."""
     return check if check.damage is None else replace(check, damage=replace(check.damage, onsets_ns=()))
 
 
 def _cause(run: RecordedRun, damaged: Sequence[CheckRecord], story: Story) -> Blame:
-    """Empty for a run whose clients never began, since faults are dated by their clock."""
+    """Returns the faults to blame. Empty if the clients never began, since their clock dates the faults."""
     record = run.record
     if record.load_started_at is None or not run.operations:
         return Blame("")
@@ -82,7 +82,11 @@ def _cause(run: RecordedRun, damaged: Sequence[CheckRecord], story: Story) -> Bl
 
 
 def _telling(damaged: Sequence[CheckRecord]) -> list[Damage]:
-    """A first proof does not say when most damage began, so it counts only if nothing else is dated."""
+    """Returns the damage whose times should decide the blame.
+
+    A check that stops at its first violation does not show when most damage began, so its damage counts only
+    if no other has times.
+    """
     damages = [(check.check, check.damage) for check in damaged if check.damage is not None]
     first_proofs = {*STOP_AT_FIRST_PROOF, *LEVEL_CHECKS}
     counted = [damage for name, damage in damages if name not in first_proofs and damage.onsets_ns]
@@ -102,7 +106,10 @@ def _suspects(run: RecordedRun) -> Iterator[Suspect]:
 
 
 def _remarks(story: Story, damaged: Sequence[CheckRecord], cause: Blame) -> tuple[str, ...]:
-    """Leaves out what the sentences above have said, and what is about a fault that they do not describe."""
+    """Chooses the summary's remarks.
+
+    Skips those that repeat the summary's other sentences, or are about a fault that those do not describe.
+    """
     stated = {check.check for check in damaged}
     described = cause.faults if damaged else (story.hardest_fault,)
     remarks: list[str] = []
@@ -111,7 +118,7 @@ def _remarks(story: Story, damaged: Sequence[CheckRecord], cause: Blame) -> tupl
             continue
         is_relevant = not remark.fault or described == (remark.fault,)
         is_new = remark.repeats not in stated and not any(
-            remark.text in said for said in (cause.text, *remarks)
+            remark.text in sentence for sentence in (cause.text, *remarks)
         )
         if is_relevant and is_new:
             remarks.append(remark.text)

@@ -1,4 +1,4 @@
-"""Chooses and orders a lesson's figures, and measures those that every run has. Pure.
+"""Chooses and orders a summary's figures, and measures those that every run has. Pure.
 
 `tests/e2e/recount/lesson.py` computes each of these a second time.
 """
@@ -21,15 +21,19 @@ from faultlab_operator.judge.lost_writes.losses import OF_COLLECTIONS
 from faultlab_operator.judge.windows import FaultWindow
 
 KEY_WRITES: Final = frozenset({"write", "append", "cas", "incr", "update", "delete"}) | OF_COLLECTIONS
-"""A system with other operations, such as orders, reports outages and latencies in its own terms."""
+"""The operations that write a key.
+
+A system with other operations, such as orders, reports outages and latencies in its own terms.
+"""
 
 
 def ranked(
     checks: Sequence[CheckRecord], own: Iterable[Figure], general: Iterable[Figure]
 ) -> tuple[Figure, ...]:
-    """First what the scenario is about or what broke, then the systems' `own` figures, then the rest.
+    """Orders the figures for the summary, without duplicates.
 
-    Where nothing broke or was meant to, what the scenario expects precedes the `general` figures.
+    First come those of checks that broke or were meant to, then `system_figures`, then the rest. If nothing
+    broke or was meant to, the figures of the scenario's expectations precede the `general` ones.
     """
     central = [check for check in checks if check.anomaly is not None or check.damage is not None]
     expected = [] if central else [check for check in checks if not declaration(check.check).invariant]
@@ -41,13 +45,14 @@ def ranked(
 
 
 def _figures_of(checks: Iterable[CheckRecord]) -> Iterator[Figure]:
-    return (figure for check in checks for figure in check.figures)
+    for check in checks:
+        yield from check.figures
 
 
 def of_store(
     run: RecordedRun, lasting: Sequence[Operation], windows: Sequence[FaultWindow], failover_ms: float | None
 ) -> Iterator[Figure]:
-    """What the clients of a store's load noticed. `lasting` are the operations without lost writes."""
+    """Yields the figures on what a store's clients noticed. `useful_operations` lack the lost writes."""
     faults = [fault.window for fault in windows]
     if failover_ms is not None:
         yield Figure("failover", "Failover", failover_ms, "ms")
@@ -60,7 +65,7 @@ def of_store(
 
 
 def _of_operations(run: RecordedRun, faults: Sequence[Window], *, has_latencies: bool) -> Iterator[Figure]:
-    """How many operations were served during the faults, and how fast."""
+    """Yields the figures on how many operations were served during the faults, and how fast."""
     when = {0: "", 1: " during the fault"}.get(len(faults), " during faults")
     served, refused = 0, 0
     reads_ns, writes_ns = array("q"), array("q")
@@ -84,7 +89,7 @@ def _of_operations(run: RecordedRun, faults: Sequence[Window], *, has_latencies:
 
 
 def of_service(service: ServiceRecord) -> Iterator[Figure]:
-    """What a service's users noticed during the faults or, without any, in the whole run."""
+    """Yields the figures on what a service's users noticed during the faults, or in a run without any."""
     periods = {period.name: period for period in service.periods}
     period = periods.get("fault") or periods.get("before")
     if period is None or not period.requests:
@@ -97,7 +102,7 @@ def of_service(service: ServiceRecord) -> Iterator[Figure]:
 
 
 def _during(operations: Sequence[Operation], faults: Sequence[Window]) -> Iterator[Operation]:
-    """Those invoked while any fault was in effect, each once; all of them if there was none."""
+    """Yields each operation that was invoked while any fault was in effect. Without faults, yields all."""
     if not faults:
         yield from operations
     counted_until_ns = 0

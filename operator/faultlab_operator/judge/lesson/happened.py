@@ -1,4 +1,4 @@
-"""Says what happened in a run, from its checks alone: the lesson's first sentence, and its tone. Pure."""
+"""Derives the summary's first sentences and its tone from a run's checks alone. Pure."""
 
 from collections.abc import Iterable, Sequence
 
@@ -10,12 +10,12 @@ from faultlab_operator.judge.steady.catalog import AUDIT
 
 
 def occurred(check: CheckRecord) -> bool:
-    """Whether this is the record of an expected anomaly that the run has shown."""
+    """Returns whether this is the record of an expected anomaly that the run has shown."""
     return check.anomaly is not None and check.result == "pass" and check.prevented_by is None
 
 
 def failures(checks: Sequence[CheckRecord]) -> list[CheckRecord]:
-    """The checks that failed. Audits come first: their messages are the user's own words for the damage."""
+    """Returns the failed checks. Audits come first, because the user wrote their messages."""
     failed = [check for check in checks if check.result == "fail"]
     return sorted(failed, key=lambda check: check.check != AUDIT.name)
 
@@ -34,7 +34,7 @@ def tone(verdict: Verdict, checks: Sequence[CheckRecord]) -> Tone:
 
 
 def happened(verdict: Verdict, checks: Sequence[CheckRecord]) -> str:
-    """One sentence for each kind of result that the run has, the one that decided the verdict first."""
+    """Returns one sentence for each kind of result in the run, beginning with the deciding one."""
     shown = [_violated(check) for check in checks if occurred(check)]
     failed = [_unexpected(check) for check in failures(checks)]
     if verdict == "Inconclusive":
@@ -58,8 +58,13 @@ def _preventions(checks: Sequence[CheckRecord]) -> list[str]:
 
 
 def _is_worth_saying(check: CheckRecord, checks: Sequence[CheckRecord]) -> bool:
-    """Invariants are checked in every run, so they are news only where nothing else was expected."""
-    return not declaration(check.check).invariant or all(declaration(each.check).invariant for each in checks)
+    """Returns whether a passing check belongs in the summary.
+
+    Invariants are checked in every run, so they are mentioned only if nothing else was expected.
+    """
+    return not declaration(check.check).invariant or all(
+        declaration(other.check).invariant for other in checks
+    )
 
 
 def _unexpected(check: CheckRecord) -> str:
@@ -80,11 +85,12 @@ def _held(check: CheckRecord) -> str:
 
 
 def _sentence(opening: str, clauses: Iterable[str]) -> str:
-    """Empty without clauses."""
+    """Returns `opening: a, b and c.` for the distinct clauses, or an empty string if there are none."""
     distinct = list(dict.fromkeys(clauses))
     if not distinct:
         return ""
-    is_plain = not any(joint in clause for clause in distinct for joint in (", ", "; ", " and "))
+    # Clauses that contain a comma or an "and" themselves need semicolons between them.
+    is_plain = not any(", " in clause or "; " in clause or " and " in clause for clause in distinct)
     return f"{opening}: {names(distinct) if is_plain else '; '.join(distinct)}."
 
 

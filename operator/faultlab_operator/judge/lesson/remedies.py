@@ -14,28 +14,28 @@ AS_WRITTEN: Final = "The scenario as written"
 def remedies(
     scenario_name: str, spec: RecordedSpec, occurred_anomalies: Iterable[str]
 ) -> tuple[tuple[Remedy, ...], str]:
-    """Returns `Lesson.remedies` and `Lesson.no_remedy`.
+    """Returns the remedies for the anomalies that occurred, and the sentence that says there is none.
 
-    A remedy lists only anomalies that occurred. The sentence is the scenario's `unpreventable` if no
-    alternative prevents one of its own anomalies that occurred, and otherwise empty.
+    The sentence is the scenario's `unpreventable` if one of its own anomalies occurred and no alternative
+    prevents it. Otherwise it is empty.
     """
     occurred = list(dict.fromkeys(occurred_anomalies))
     invocation = spec.invocation
-    found = []
+    suggestions: list[Remedy] = []
     if ruled_out := tuple(name for name in occurred if name in invocation.ruled_out):
-        found.append(Remedy(AS_WRITTEN, _command(scenario_name, invocation, Alternative()), ruled_out))
+        suggestions.append(Remedy(AS_WRITTEN, _command(scenario_name, invocation, Alternative()), ruled_out))
     declared: set[str] = set()
     for alternative in spec.alternatives:
         prevents = tuple(name for name in occurred if name in alternative.prevents)
         declared.update(prevents)
         # The alternative that has just failed to prevent the anomaly is no advice.
         if prevents and alternative.title != invocation.alternative:
-            found.append(
+            suggestions.append(
                 Remedy(alternative.title, _command(scenario_name, invocation, alternative), prevents)
             )
     expected = {entry.anomaly for entry in spec.expect}
-    left = expected.intersection(occurred) - declared - set(invocation.side_effects)
-    return tuple(found), spec.unpreventable if left else ""
+    unprevented = expected.intersection(occurred) - declared - set(invocation.side_effects)
+    return tuple(suggestions), spec.unpreventable if unprevented else ""
 
 
 def _command(scenario_name: str, invocation: Invocation, alternative: Alternative) -> str:
@@ -53,4 +53,4 @@ def _command(scenario_name: str, invocation: Invocation, alternative: Alternativ
 def merged_settings(earlier: Sequence[str], later: Sequence[str]) -> list[str]:
     """Joins two lists of `FIELD=VALUE`, without the earlier ones whose field is set again."""
     replaced = {setting.partition("=")[0] for setting in later}
-    return [*(each for each in earlier if each.partition("=")[0] not in replaced), *later]
+    return [*(setting for setting in earlier if setting.partition("=")[0] not in replaced), *later]

@@ -1,4 +1,4 @@
-"""The lesson of a stored verdict, which may be from a release that wrote none."""
+"""Returns the summary of a stored verdict, which may be from a release that wrote none."""
 
 from faultlab.contract.lesson import Lesson
 from faultlab.contract.run import VerdictDocument
@@ -7,7 +7,7 @@ from faultlab_operator.judge.released import upgraded
 
 
 def lesson_of(verdict: VerdictDocument) -> Lesson:
-    """Every view of a verdict begins with this."""
+    """Returns the verdict's summary, or derives one from its checks if an earlier release wrote none."""
     if verdict.lesson is not None:
         return verdict.lesson
     checks = upgraded(verdict).checks

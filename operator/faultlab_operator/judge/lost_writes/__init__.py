@@ -1,10 +1,10 @@
 """Finds lost writes and stale reads.
 
-Both are derived from the history alone, key by key, and only where no order of the operations explains it.
-Two operations have a certain order where one was answered before the other began; equal times leave it open.
-A write whose outcome nobody knows may take effect at any later time, or never.
+Both are derived from the history alone, key by key, and only where no order of the operations explains what
+was read. Two operations are certainly ordered if one completed before the other began; equal times leave the
+order open. A write with an unknown outcome may take effect at any later time, or never.
 
-`key_types` says what each type of key shows. Pure, and one pass over the history beside sorting.
+`key_types` says what a read shows for each type of key. Pure, and one pass over the history besides sorting.
 """
 
 from array import array
@@ -37,7 +37,7 @@ class Staleness(NamedTuple):
     checked: int
     stale: int
     first: list[StaleRead]
-    """At most MAX_SHOWN, ordered by start."""
+    """The first stale reads, at most MAX_SHOWN, ordered by start."""
     members: set[str]
     """The members that answered stale reads."""
     worst: StaleRead | None
@@ -58,12 +58,19 @@ class Covered(NamedTuple):
     write: Operation
     read: Operation
     conclusive: bool
-    """Whether the member that missed it answered everything on that key from then on, so that no other
-    copy counted."""
+    """Whether the write was certainly lost.
+
+    It was if the member that missed it served all later operations on the key, so that no other copy
+    mattered.
+    """
 
 
 class Moment(NamedTuple):
-    """Tested by a write acknowledged before `written_ns` that was still due to a read after `read_ns`."""
+    """A point in the run at which a fault may have lost writes.
+
+    A loss there would show if a read that began after `read_ns` depends on a write acknowledged before
+    `written_ns`.
+    """
 
     written_ns: int
     read_ns: int
@@ -75,64 +82,77 @@ class Kept(NamedTuple):
     judged: int
     """The number of writes that could be checked."""
     gone: list[Operation]
-    """In the order in which they were acknowledged."""
+    """The lost writes, in order of acknowledgement."""
     uncounted: int
+    """The number of acknowledged increments that counters lack. They cannot be identified individually."""
     unread: int
-    """Acknowledged writes on keys that nobody read after the last of them."""
+    """The number of acknowledged writes on keys that nobody read after their last write."""
     covered: Sequence[Covered] = ()
-    """In the order in which they were acknowledged. Of the writes that one read missed, only the last."""
+    """The writes that a read missed and that were then overwritten, in order of acknowledgement.
+
+    If one read missed several writes, only the last is listed.
+    """
     tested: frozenset[Moment] = frozenset()
-    """The moments at which a loss would have shown."""
+    """The loss points at which a loss would have shown."""
     is_complete: bool = True
-    """Whether `gone` and `uncounted` are all that was lost, and not just a lower bound."""
+    """Whether `lost` and `lost_increments` are all that was lost, and not just a lower bound."""
     staleness: Staleness | None = None
     """The stale reads, which the search for lost writes finds on its way; None if there was no search."""
     undecided: str = ""
     """Why there may be a loss although none is proven; empty if the other fields say it all."""
     excused: int = 0
-    """Missing messages that dequeues with an unknown outcome may have taken."""
+    """The number of missing messages that dequeues with an unknown outcome may have taken."""
     skipped: Mapping[str, Sequence[Operation]] = {}
     """The acknowledged writes that each diverged member lacks, although it has later ones and has stopped
-    catching up. Another member has them, so they are not in `gone`."""
+    catching up. Another member has them, so they are not in `lost`.
+    """
 
 
 def check_durability(
     operations: Sequence[Operation], lag_ns: int = 0, moments: Sequence[Moment] = ()
 ) -> Kept:
-    """Checks the acknowledged writes of each key against its last reads.
+    """Checks the acknowledged writes of each key against the key's last reads.
 
-    These are the ones after all writes, as a load makes them in the end; where a key has none there, its very
-    last if it came after all writes of the key. Where reads may be stale, what was acknowledged less than
-    `lag_ns` before them proves nothing. `moments` are those at which the store may have lost something.
+    The last reads are those after all writes of the run, which a load makes at its end. If a key has none,
+    its latest read is used, provided that it came after all writes of that key.
+
+    Where reads may be stale, a write acknowledged less than `lag_ns` before them proves nothing.
+    `loss_points` are the points at which the store may have lost something.
     """
     quiet_from = max((end for f, end in totals(operations).last_end_ns.items() if f in KINDS), default=0)
     view, omitted = _pruned(operations), Counter[str | None]()
-    for each in view.omitted if view else ():
-        omitted[each.key] += each.writes
-    parts = map_keys(
+    for stretch in view.omitted if view else ():
+        omitted[stretch.key] += stretch.writes
+    results = map_keys(
         partial(_kept, quiet_from, lag_ns, omitted, moments), operations, "looking for lost writes", view
     )
-    return Kept(
-        sum(part.judged for part in parts),
-        sorted(
-            (write for part in parts for write in part.gone), key=lambda write: (end_of(write), write.index)
-        ),
-        sum(part.uncounted for part in parts),
-        sum(part.unread for part in parts),
-        sorted(
-            (each for part in parts for each in part.covered),
-            key=lambda each: (end_of(each.write), each.write.index),
-        ),
+    gone: list[Operation] = []
+    covered: list[Covered] = []
+    tested: set[Moment] = set()
+    for result in results:
+        gone += result.gone
+        covered += result.covered
+        tested |= result.tested
+    if view and any(stretch.reads for stretch in view.omitted):
         # A stretch that was left out has an order, and so its reads were checked against its writes.
-        frozenset(moments)
-        if view and any(each.reads for each in view.omitted)
-        else frozenset().union(*(part.tested for part in parts)),
-        all(part.is_complete for part in parts),
-        _combined([part.staleness for part in parts if part.staleness], view),
+        tested = set(moments)
+    return Kept(
+        sum(result.judged for result in results),
+        sorted(gone, key=lambda write: (end_of(write), write.index)),
+        sum(result.uncounted for result in results),
+        sum(result.unread for result in results),
+        sorted(covered, key=lambda miss: (end_of(miss.write), miss.write.index)),
+        frozenset(tested),
+        all(result.is_complete for result in results),
+        _combined([result.staleness for result in results if result.staleness], view),
     )
 
 
 def _pruned(operations: Sequence[Operation]) -> Pruned | None:
+    """Returns a view of an on-disk history that omits stretches known to have an order.
+
+    None for one in memory.
+    """
     return Pruned(operations.keyed, usable_cores()) if isinstance(operations, OperationTable) else None
 
 
@@ -143,6 +163,10 @@ def _kept(
     moments: Sequence[Moment],
     operations: Sequence[Operation],
 ) -> Kept:
+    """Checks the durability of one share of the keys.
+
+    `quiet_from` is the end of the run's last write. `omitted` counts each key's writes that pruning left out.
+    """
     judged = uncounted = unread = checked = 0
     is_complete = True
     gone: list[Operation] = []
@@ -153,10 +177,10 @@ def _kept(
         checked += len(reads)
         if not key.acknowledged:
             continue
-        if own := _stale_among(key, reads):
-            stale += own
+        if stale_on_key := _stale_among(key, reads):
+            stale += stale_on_key
             missed += key.never_seen_again(reads)
-        tested.update(_tested(key, reads, [each for each in moments if each not in tested]))
+        tested.update(_tested(key, reads, [point for point in moments if point not in tested]))
         latest = max(reads, key=attrgetter("start"), default=None)
         if latest is None or latest.start <= end_of(key.acknowledged[-1]):
             unread += len(key.acknowledged) + omitted[key.acknowledged[0].key]
@@ -164,10 +188,10 @@ def _kept(
         last = [read for read in reads if read.start > quiet_from] or [latest]
         visible = bisect_left(key.acknowledged, float(latest.start - lag_ns), key=end_of)
         judged += visible + omitted[latest.key]
-        found = key.gone(key.acknowledged[:visible], last)
-        gone += found.writes
-        uncounted += found.uncounted
-        is_complete &= found.is_complete and visible == len(key.acknowledged)
+        missing = key.gone(key.acknowledged[:visible], last)
+        gone += missing.writes
+        uncounted += missing.uncounted
+        is_complete &= missing.is_complete and visible == len(key.acknowledged)
     covered = _covered(missed, gone, operations)
     is_complete &= not (unread or covered)
     summary = summary_of_staleness(checked, sorted(stale, key=_read_order))
@@ -175,63 +199,72 @@ def _kept(
 
 
 def _tested(key: Key, reads: Sequence[Operation], moments: Sequence[Moment]) -> list[Moment]:
-    return [
-        moment
-        for moment in moments
-        if any(read.start > moment.read_ns and key.relies_on(read) < moment.written_ns for read in reads)
-    ]
+    """Returns the loss points at which a loss would have changed one of these reads."""
+
+    def would_show_loss(point: Moment) -> bool:
+        return any(read.start > point.read_ns and key.relies_on(read) < point.written_ns for read in reads)
+
+    return list(filter(would_show_loss, moments))
 
 
 def _covered(
     missed: Sequence[StaleRead], gone: Sequence[Operation], operations: Sequence[Operation]
 ) -> list[Covered]:
-    """Leaves out what the final reads miss anyway."""
+    """Returns the missed writes that are not among the lost ones, and says of each whether it was certainly
+    lost.
+    """
     if not missed:
         return []
-    last_answers: dict[str | None, dict[str | None, int]] = {}
-    for each in operations:
-        if each.outcome == "ok":
-            by_member = last_answers.setdefault(each.key, {})
-            by_member[each.last_member] = max(each.start, by_member.get(each.last_member, 0))
+    last_success_ns: dict[str | None, dict[str | None, int]] = {}
+    for operation in operations:
+        if operation.outcome == "ok":
+            by_member = last_success_ns.setdefault(operation.key, {})
+            by_member[operation.last_member] = max(operation.start, by_member.get(operation.last_member, 0))
     known = {write.index for write in gone}
-    found: dict[int, Covered] = {}
+    by_index: dict[int, Covered] = {}
     for read, write in sorted(missed, key=_read_order):
-        later = {member for member, at in last_answers[read.key].items() if at >= read.start}
-        if write.index not in known and not (write.index in found and found[write.index].conclusive):
-            found[write.index] = Covered(write, read, conclusive=later == {read.last_member})
-    return list(found.values())
+        later = {member for member, at in last_success_ns[read.key].items() if at >= read.start}
+        if write.index not in known and not (write.index in by_index and by_index[write.index].conclusive):
+            by_index[write.index] = Covered(write, read, conclusive=later == {read.last_member})
+    return list(by_index.values())
 
 
 @once_per_run
 def staleness(operations: Sequence[Operation]) -> Staleness:
     """Summarizes the stale reads, of which a long run may have millions."""
     view = _pruned(operations)
-    parts = map_keys(
-        lambda part: summary_of_staleness(*stale_reads(part)), operations, "looking for stale reads", view
+    results = map_keys(
+        lambda chunk: summary_of_staleness(*stale_reads(chunk)), operations, "looking for stale reads", view
     )
-    return _combined(parts, view)
+    return _combined(results, view)
 
 
 def _combined(parts: Sequence[Staleness], view: Pruned | None) -> Staleness:
+    first: list[StaleRead] = []
+    members: set[str] = set()
+    for result in parts:
+        first += result.first
+        members |= result.members
+    omitted_reads = sum(stretch.reads for stretch in view.omitted) if view else 0
     return Staleness(
-        sum(part.checked for part in parts) + sum(each.reads for each in (view.omitted if view else ())),
-        sum(part.stale for part in parts),
-        sorted((found for part in parts for found in part.first), key=_read_order)[:MAX_SHOWN],
-        {member for part in parts for member in part.members},
-        _worst(part.worst for part in parts if part.worst is not None),
-        array("q", merge(*(part.starts_ns for part in parts))),
+        sum(result.checked for result in parts) + omitted_reads,
+        sum(result.stale for result in parts),
+        sorted(first, key=_read_order)[:MAX_SHOWN],
+        members,
+        _worst(result.worst for result in parts if result.worst is not None),
+        array("q", merge(*(result.starts_ns for result in parts))),
     )
 
 
 def summary_of_staleness(checked: int, stale: list[StaleRead]) -> Staleness:
-    """`stale` is ordered by start."""
+    """Summarizes the stale reads among `checked` reads. `stale` must be ordered by start."""
     members = {read.last_member for read, _ in stale if read.last_member is not None}
     starts_ns = array("q", (read.start for read, _ in stale))
     return Staleness(checked, len(stale), stale[:MAX_SHOWN], members, _worst(stale), starts_ns)
 
 
 def _worst(stale: Iterable[StaleRead]) -> StaleRead | None:
-    return max(stale, key=lambda found: (found.behind_ns, found.read.index), default=None)
+    return max(stale, key=lambda stale_read: (stale_read.behind_ns, stale_read.read.index), default=None)
 
 
 def _read_order(found: StaleRead) -> tuple[int, int]:
@@ -241,7 +274,7 @@ def _read_order(found: StaleRead) -> tuple[int, int]:
 def stale_reads(operations: Iterable[Operation]) -> tuple[int, list[StaleRead]]:
     """Returns the number of reads checked, and the stale ones ordered by start."""
     count = 0
-    stale = []
+    stale: list[StaleRead] = []
     for key, reads in keys_of(operations):
         count += len(reads)
         stale += _stale_among(key, reads)

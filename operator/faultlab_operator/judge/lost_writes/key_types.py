@@ -1,6 +1,6 @@
 """What a read shows of the writes before it, for each type of key. Pure.
 
-- A **register** shows one value. Whatever was written after every write of that value had been answered is
+- A **register** shows one value. Whatever was written after every write of that value had completed is
   missing there. A later write covers a loss, so only a read in between can show it.
 - A **list** shows all values that were appended: each that is not there is missing.
 - A **counter** shows only a total, so lost increments can be counted but not identified.
@@ -28,11 +28,11 @@ class Gone(NamedTuple):
     """The writes missing from a key's final reads."""
 
     writes: list[Operation]
-    """In the order in which they were acknowledged."""
+    """The missing writes, in order of acknowledgement."""
     uncounted: int = 0
-    """Increments that are missing, whichever they are."""
+    """The number of missing increments, which cannot be identified individually."""
     is_complete: bool = True
-    """False if later writes, or increments without an answer, may hide further losses."""
+    """False if later writes, or increments with an unknown outcome, may hide further losses."""
 
 
 class StaleRead(NamedTuple):
@@ -44,7 +44,7 @@ class StaleRead(NamedTuple):
 
     @property
     def behind_ns(self) -> int:
-        """For how long that write had been acknowledged when the read began."""
+        """How long the missed write had been acknowledged when the read began."""
         return self.read.start - (self.newer.end or self.read.start)
 
 
@@ -55,7 +55,7 @@ class Key(Protocol):
     """The writes in order of acknowledgement."""
 
     def newer(self, read: Operation) -> Operation | None:
-        """The write that makes the read stale."""
+        """Returns the earliest acknowledged write that the read misses, or None if the read is fresh."""
         ...
 
     def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
@@ -63,17 +63,19 @@ class Key(Protocol):
         ...
 
     def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
-        """The stale reads whose missed writes nobody saw later, each with the last of those. None for a key
-        whose final reads show every loss."""
+        """Returns the stale reads whose missed writes nobody saw later, each with the last of those writes.
+
+        Returns an empty list for a key whose final reads show every loss.
+        """
         ...
 
     def relies_on(self, read: Operation) -> float:
-        """When the oldest write was acknowledged whose loss would have changed the read's result."""
+        """Returns when the oldest write was acknowledged whose loss would have changed the read's result."""
         ...
 
 
 def keys_of(operations: Iterable[Operation]) -> Iterable[tuple[Key, list[Operation]]]:
-    """Each key that is of a known kind, with its reads that were answered."""
+    """Yields the write history and the successful reads of each key whose type is known."""
     reads: defaultdict[str | None, list[Operation]] = defaultdict(list)
     changes: defaultdict[str | None, list[Operation]] = defaultdict(list)
     for operation in operations:
@@ -81,12 +83,13 @@ def keys_of(operations: Iterable[Operation]) -> Iterable[tuple[Key, list[Operati
             changes[operation.key].append(operation)
         elif operation.outcome == "ok":
             reads[operation.key].append(operation)
-    for name, own in changes.items():
-        kinds = {_kind_of(f, model) for f, model in {(op.f, op.model) for op in own}}
+    for name, writes in changes.items():
+        signatures = {(op.f, op.model) for op in writes}
+        kinds = {_kind_of(f, model) for f, model in signatures}
         kind = kinds.pop() if len(kinds) == 1 else None
         if kind is not None:
             # What certainly failed changed nothing.
-            yield kind([each for each in own if each.outcome != "fail"]), reads.get(name, [])
+            yield kind([write for write in writes if write.outcome != "fail"]), reads.get(name, [])
 
 
 def _kind_of(f: str, model: str | None) -> Callable[[Sequence[Operation]], Key] | None:
@@ -96,12 +99,12 @@ def _kind_of(f: str, model: str | None) -> Callable[[Sequence[Operation]], Key] 
 
 
 def end_of(operation: Operation) -> float:
-    """When it was over for certain."""
+    """Returns when the operation had certainly ended, or infinity if its outcome is unknown."""
     return math.inf if operation.end is None else operation.end
 
 
 _ANSWERED_AT: Final = attrgetter("end")
-"""`end_of` for an acknowledged write, without a call into Python."""
+"""A faster `get_end_ns` for acknowledged writes, which avoids a call into Python."""
 
 
 def _in_order(writes: Iterable[Operation]) -> list[Operation]:
@@ -123,28 +126,28 @@ class _Cumulative:
 
 
 class _Register:
-    """Holds the value that was written or swapped in last; null at first."""
+    """A key that holds the value that was written or swapped in last. It is null at first."""
 
     def __init__(self, writes: Sequence[Operation]) -> None:
         self.acknowledged = _in_order(writes)
         self._ends = list(map(_ANSWERED_AT, self.acknowledged))
         self._over: dict[Hashable, float] = {None: -math.inf}
-        """By value: when every write of it was over."""
+        """The time at which all writes of a value had ended, by value."""
         self._over.update(zip(map(_written, self.acknowledged), self._ends, strict=True))
         self._over.update((_written(write), math.inf) for write in writes if write.outcome == "info")
 
     def newer(self, read: Operation) -> Operation | None:
-        over = self._since(read)
-        ends, place = self._ends, bisect_right(self._ends, over)
-        while place < len(ends) and ends[place] < read.start:
-            if self.acknowledged[place].start > over:
-                return self.acknowledged[place]
-            place += 1
+        written_ns = self._since(read)
+        ends, index = self._ends, bisect_right(self._ends, written_ns)
+        while index < len(ends) and ends[index] < read.start:
+            if self.acknowledged[index].start > written_ns:
+                return self.acknowledged[index]
+            index += 1
         return None
 
     def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
-        over = max(map(self._since, reads))
-        gone = [write for write in writes if write.start > over]
+        written_ns = max(map(self._since, reads))
+        gone = [write for write in writes if write.start > written_ns]
         return Gone(gone, is_complete=len(writes) - len(gone) <= 1)
 
     def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
@@ -158,22 +161,26 @@ class _Register:
         for swap in filter(_is_swap, self.acknowledged):  # It has found the value that it expected.
             expected = freeze(swap.value[0])
             seen_at[expected] = max(swap.start, seen_at.get(expected, 0))
-        found = []
+        misses: list[StaleRead] = []
         for read in stale:
-            over = self._since(read)
-            span = self.acknowledged[bisect_right(self._ends, over) : bisect_left(self._ends, read.start)]
-            missed = [write for write in span if write.start > over]
+            written_ns = self._since(read)
+            span = self.acknowledged[
+                bisect_right(self._ends, written_ns) : bisect_left(self._ends, read.start)
+            ]
+            missed = [write for write in span if write.start > written_ns]
             if all(seen_at.get(_written(write), -math.inf) < read.start for write in missed):
-                found.append(StaleRead(read, missed[-1]))
-        return found
+                misses.append(StaleRead(read, missed[-1]))
+        return misses
 
     def relies_on(self, read: Operation) -> float:
-        """An empty register looks the same after a loss."""
+        """Returns infinity for a read of an empty register, which would look the same after a loss."""
         return math.inf if read.result is None else self._since(read)
 
     def _since(self, read: Operation) -> float:
-        """Returns the time after which any new write supersedes the value read. A value that nobody wrote
-        tells nothing."""
+        """Returns the time after which any new write supersedes the value that was read.
+
+        Returns infinity for a value that nobody wrote, which proves nothing.
+        """
         return self._over.get(freeze(read.result), math.inf)
 
 
@@ -186,7 +193,7 @@ def _written(write: Operation) -> Hashable:
 
 
 class _List(_Cumulative):
-    """Shows its values one after the other, each with a comma at its end, which tells them apart."""
+    """A key whose reads show all appended values in one text, with a comma after each value."""
 
     def __init__(self, writes: Sequence[Operation]) -> None:
         distinguishable = all(str(write.value).find(",") == len(str(write.value)) - 1 for write in writes)
@@ -196,17 +203,19 @@ class _List(_Cumulative):
 
     def newer(self, read: Operation) -> Operation | None:
         before = bisect_left(self._ends, read.start)
-        shown = _shown(read)
-        if shown.issuperset(self._values[:before]):
+        read_values = _shown(read)
+        if read_values.issuperset(self._values[:before]):
             return None
         return next(
-            write for write, value in zip(self.acknowledged, self._values, strict=True) if value not in shown
+            write
+            for write, value in zip(self.acknowledged, self._values, strict=True)
+            if value not in read_values
         )
 
     def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
-        shown = set().union(*map(_shown, reads))
+        read_values = set().union(*map(_shown, reads))
         pairs = zip(writes, self._values, strict=False)
-        return Gone([write for write, value in pairs if value not in shown])
+        return Gone([write for write, value in pairs if value not in read_values])
 
 
 def _shown(read: Operation) -> set[str]:
@@ -216,7 +225,7 @@ def _shown(read: Operation) -> set[str]:
 
 
 class _Counter(_Cumulative):
-    """Shows how often it was counted up; 0 at first."""
+    """A key whose reads show how often it was incremented. It is 0 at first."""
 
     def __init__(self, writes: Sequence[Operation]) -> None:
         self.acknowledged = _in_order(writes)
@@ -224,20 +233,20 @@ class _Counter(_Cumulative):
         self._possible = len(writes)
 
     def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
-        """Increments whose outcome is unknown can make up for lost ones in the total."""
+        """Returns the last stale read, if increments with an unknown outcome may hide a loss in the total."""
         if not len(self.acknowledged) <= max(map(_number, reads), default=0) < self._possible:
             return []
         stale = (StaleRead(read, newer) for read in reads if (newer := self.newer(read)))
-        return sorted(stale, key=lambda each: each.read.start)[-1:]
+        return sorted(stale, key=lambda stale_read: stale_read.read.start)[-1:]
 
     def newer(self, read: Operation) -> Operation | None:
         before = bisect_left(self._ends, read.start)
-        shown = _number(read)
-        return self.acknowledged[int(shown)] if shown < before else None
+        total = _number(read)
+        return self.acknowledged[int(total)] if total < before else None
 
     def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
-        shown = max(map(_number, reads))
-        missing = len(writes) - int(shown) if shown < len(writes) else 0
+        total = max(map(_number, reads))
+        missing = len(writes) - int(total) if total < len(writes) else 0
         return Gone([], missing, is_complete=len(writes) == self._possible)
 
 
@@ -248,7 +257,7 @@ def _number(read: Operation) -> float:
 
 
 class _Siblings(_Cumulative):
-    """Shows every value that no update has replaced."""
+    """A key whose reads show every value that no update has replaced."""
 
     def __init__(self, writes: Sequence[Operation]) -> None:
         self.acknowledged = _in_order(writes)
@@ -262,7 +271,10 @@ class _Siblings(_Cumulative):
         return next((write for write in before if self._misses(read, write)), None)
 
     def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
-        return Gone([write for write in writes if all(self._misses(read, write) for read in reads)])
+        def is_missing(write: Operation) -> bool:
+            return all(self._misses(read, write) for read in reads)
+
+        return Gone(list(filter(is_missing, writes)))
 
     def _misses(self, read: Operation, write: Operation) -> bool:
         value = write.value["value"]
@@ -279,29 +291,29 @@ class _Group:
         for write in writes:
             for key, value in {key: value for f, key, value in steps_of(write) if f == "w"}.items():
                 by_key.setdefault(key, []).append(msgspec.structs.replace(write, value=value))
-        self._registers = {key: _Register(own) for key, own in by_key.items()}
+        self._registers = {key: _Register(key_writes) for key, key_writes in by_key.items()}
 
     def newer(self, read: Operation) -> Operation | None:
-        found = (register.newer(_read_of(key, read)) for key, register in self._registers.items())
-        return min((self._whole[write.index] for write in found if write), key=end_of, default=None)
+        missed = (register.newer(_read_of(key, read)) for key, register in self._registers.items())
+        return min((self._whole[write.index] for write in missed if write), key=end_of, default=None)
 
     def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
-        lost = {
-            write.index
-            for key, register in self._registers.items()
-            for write in register.gone(register.acknowledged, [_read_of(key, read) for read in reads]).writes
-        }
+        lost: set[int] = set()
+        for key, register in self._registers.items():
+            key_reads = [_read_of(key, read) for read in reads]
+            lost.update(write.index for write in register.gone(register.acknowledged, key_reads).writes)
         return Gone(
             [write for write in writes if write.index in lost], is_complete=len(writes) - len(lost) <= 1
         )
 
     def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
-        whole = {read.index: read for read in reads}
-        return [
-            StaleRead(whole[read.index], self._whole[write.index])
-            for key, register in self._registers.items()
-            for read, write in register.never_seen_again([_read_of(key, each) for each in reads])
-        ]
+        reads_by_index = {read.index: read for read in reads}
+        misses: list[StaleRead] = []
+        for key, register in self._registers.items():
+            key_reads = [_read_of(key, read) for read in reads]
+            for key_read, write in register.never_seen_again(key_reads):
+                misses.append(StaleRead(reads_by_index[key_read.index], self._whole[write.index]))
+        return misses
 
     def relies_on(self, read: Operation) -> float:
         relied_on = (register.relies_on(_read_of(key, read)) for key, register in self._registers.items())
@@ -309,6 +321,7 @@ class _Group:
 
 
 def _read_of(key: str, read: Operation) -> Operation:
+    """Returns a transaction's read of all keys as a read of one key."""
     return msgspec.structs.replace(read, result={name: value for _, name, value in steps_of(read)}.get(key))
 
 
@@ -317,18 +330,20 @@ class _ListGroup(_Cumulative):
 
     def __init__(self, writes: Sequence[Operation]) -> None:
         self.acknowledged = _in_order(writes)
-        self._appended = {
-            write.index: {value for f, _, value in write.result if f == "append"}
-            for write in self.acknowledged
-        }
+        self._appended: dict[int, set[Hashable]] = {}
+        for write in self.acknowledged:
+            self._appended[write.index] = {value for f, _, value in write.result if f == "append"}
 
     def newer(self, read: Operation) -> Operation | None:
         before = self.acknowledged[: bisect_left(self.acknowledged, float(read.start), key=end_of)]
         return next(iter(self.gone(before, [read]).writes), None)
 
     def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
-        shown = {entry for read in reads for _, _, entries in read.result for entry in entries}
-        return Gone([write for write in writes if not self._appended[write.index] <= shown])
+        read_entries: set[Hashable] = set()
+        for read in reads:
+            for _, _, entries in read.result:
+                read_entries.update(entries)
+        return Gone([write for write in writes if not self._appended[write.index] <= read_entries])
 
 
 KINDS: Final[Mapping[str, Callable[[Sequence[Operation]], Key]]] = {

@@ -16,7 +16,7 @@ _NOUNS: Final = {"delete": "delete", "incr": "increment"}
 
 
 def noun_of(f: str) -> str:
-    """What a client calls an operation that changes a key."""
+    """Returns the noun for an operation that changes a key: "write", "delete" or "increment"."""
     return _NOUNS.get(f, "write")
 
 
@@ -25,9 +25,9 @@ class Losses(NamedTuple):
 
     writes: Sequence[Operation]
     uncounted: int
-    """Increments that are missing from counters. Nobody can tell which, or when they were acknowledged."""
+    """The number of increments that counters lack. Nobody can tell which, or when they were acknowledged."""
     is_complete: bool
-    """False if they are a lower bound."""
+    """False if the losses are only a lower bound."""
 
     @property
     def total(self) -> int:
@@ -37,9 +37,12 @@ class Losses(NamedTuple):
         return Counter(noun_of(write.f) for write in self.writes) + Counter(increment=self.uncounted)
 
     def damage(self) -> Damage:
-        """`at least 23 acknowledged deletes and 1 write were lost`."""
+        """Returns the damage, with a clause such as `23 acknowledged deletes and 1 write were lost`."""
         (noun, count), *others = self.by_noun().most_common()
-        amounts = [counted(count, f"acknowledged {noun}"), *(counted(more, other) for other, more in others)]
+        amounts = [
+            counted(count, f"acknowledged {noun}"),
+            *(counted(other_count, other) for other, other_count in others),
+        ]
         clause = f"{names(amounts)} {'was' if self.total == 1 else 'were'} lost"
         return Damage(
             self.total,
@@ -50,7 +53,7 @@ class Losses(NamedTuple):
         )
 
     def figures(self, functions: Iterable[str]) -> tuple[Figure, ...]:
-        """One for each kind of change among the functions that the clients used, the greatest first."""
+        """Returns a figure for each kind of change among the operations' `functions`, the largest first."""
         lost = self.by_noun()
         nouns = sorted(
             {noun_of(f) for f in functions if f in KINDS or f in OF_COLLECTIONS},

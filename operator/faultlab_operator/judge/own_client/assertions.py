@@ -25,10 +25,10 @@ def check_client_assertions(run: RecordedRun) -> list[CheckRecord]:
     """Returns a check for each assertion that failed, in the order of their first failures."""
     if not run.record.workload:
         return []
-    by_place: defaultdict[str, list[tuple[int, FailedAssertion]]] = defaultdict(list)
+    by_location: defaultdict[str, list[tuple[int, FailedAssertion]]] = defaultdict(list)
     for time_ns, assertion in run.client_notes.assertions:
-        by_place[assertion.place].append((time_ns, assertion))
-    return [_build_check(run, failures) for failures in islice(by_place.values(), MAX_ASSERTIONS)]
+        by_location[assertion.place].append((time_ns, assertion))
+    return [_build_check(run, failures) for failures in islice(by_location.values(), MAX_ASSERTIONS)]
 
 
 def _build_check(run: RecordedRun, failures: Sequence[tuple[int, FailedAssertion]]) -> CheckRecord:
@@ -46,8 +46,8 @@ def _build_check(run: RecordedRun, failures: Sequence[tuple[int, FailedAssertion
 
     errors = {assertion.error for _, assertion in failures}
     operations = (operation for operation in run.operations if operation.error in errors)
-    shown = [as_evidence(operation) for operation in islice(operations, MAX_OPERATIONS)]
-    evidence = {"operations": shown, "count": len(failures)} if shown else None
+    serialized = [as_evidence(operation) for operation in islice(operations, MAX_OPERATIONS)]
+    evidence = {"operations": serialized, "count": len(failures)} if serialized else None
     # Damaged data fails an assertion from then on, so only the first failure points to a fault.
     damage = Damage(len(failures), "count", clause, onsets([first_ns]))
     return CheckRecord(name, "fail", 0, 0.0, message, evidence, check=AUDIT.name, damage=damage)

@@ -17,15 +17,17 @@ class Found(NamedTuple):
 
     total: int
     message: str
-    """About the first."""
+    """The message about the first violation."""
     proof: tuple[Operation, ...]
 
 
 class Contents(NamedTuple):
+    """The result of comparing what the user's own client read with what it wrote."""
+
     kept: Kept
     checked: int = 0
-    """The reads, dequeues or polls that returned something."""
+    """The number of reads, dequeues or polls that returned something."""
     violations: Mapping[str, Found] = {}
-    """By the name of the check."""
+    """The violations, by the name of the check."""
     refuted: Operation | None = None
     """The first write that the client called failed, and whose value was read nevertheless."""

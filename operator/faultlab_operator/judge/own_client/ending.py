@@ -1,8 +1,9 @@
 """Decides which of the writes that the final reads miss are lost. Unreadable or late is not lost. Pure.
 
-A write is lost if no member showed it in the last part of the final reads, although some answered, and they
-had stopped catching up. If the member that acknowledged it was not among them, it must also have been up, and
-the others must show a later write. Otherwise they may be stale copies of a member that still has the write.
+The closing phase of the final reads begins at `FinalReads.last_part_ns`. A write is lost if no member showed
+it in that phase, although some responded and had stopped catching up. If the member that acknowledged it was
+not among them, that member must also have been up, and the others must show a later write. Otherwise they may
+be stale copies of a member that still has the write.
 
 A member has diverged if it lacks a write that another member has, shows a later one, and has stopped
 changing. A member without a later write may merely lag.
@@ -36,7 +37,7 @@ _NO_FINAL_READS: Final = "the load ended before its final reads, so a loss could
 
 
 class Notes(NamedTuple):
-    """What the load says about its client."""
+    """What the load recorded in the history about the user's own client."""
 
     troubles: Sequence[ClientTrouble] = ()
     final_reads: FinalReads | None = None
@@ -44,37 +45,40 @@ class Notes(NamedTuple):
     misses: Sequence[Miss] = ()
     """The files that the client asked for, and that were not sent."""
     assertions: Sequence[tuple[int, FailedAssertion]] = ()
-    """The client's failed assertions, each after its time in nanoseconds."""
+    """The client's failed assertions, as pairs of a time in nanoseconds and the assertion."""
 
 
 def notes_in(history: Iterable[Event]) -> Notes:
-    troubles, final_reads, misses, assertions = [], None, [], []
+    problems: list[ClientTrouble] = []
+    final_reads: FinalReads | None = None
+    misses: list[Miss] = []
+    assertions: list[tuple[int, FailedAssertion]] = []
     for event in history.nemesis if isinstance(history, StoredHistory) else history:
         if event.process == NEMESIS and event.f == TROUBLE:
-            troubles.append(msgspec.convert(event.value, ClientTrouble))
+            problems.append(msgspec.convert(event.value, ClientTrouble))
         elif event.process == NEMESIS and event.f == FINAL_READS:
             final_reads = msgspec.convert(event.value, FinalReads)
         elif event.process == NEMESIS and event.f == MISS:
             misses.append(msgspec.convert(event.value, Miss))
         elif event.process == NEMESIS and event.f == ASSERTION:
             assertions.append((event.time, msgspec.convert(event.value, FailedAssertion)))
-    return Notes(troubles, final_reads, misses, assertions)
+    return Notes(problems, final_reads, misses, assertions)
 
 
 def last_answers(operations: Sequence[Operation], final_reads: FinalReads) -> list[Operation]:
-    """The successful reads of the last part."""
+    """Returns the successful reads in the closing phase of the final reads."""
     late = between(operations, final_reads.last_part_ns, 2**63)
-    return [each for each in late if each.outcome == "ok" and not each.is_write]
+    return [op for op in late if op.outcome == "ok" and not op.is_write]
 
 
 def explain_rejected_reads(operations: Sequence[Operation], notes: Notes) -> str:
     """Names the client's assertion that left the final reads without an answer; empty if none did."""
     if notes.final_reads is None or last_answers(operations, notes.final_reads):
         return ""
-    places = {assertion.error: assertion.place for _, assertion in notes.assertions}
+    locations = {assertion.error: assertion.place for _, assertion in notes.assertions}
     for operation in between(operations, notes.final_reads.last_part_ns, 2**63):
-        if operation.error and (place := places.get(operation.error)):
-            return f"the assert at {place} stopped the final reads, so a loss could not have shown"
+        if operation.error and (location := locations.get(operation.error)):
+            return f"the assert at {location} stopped the final reads, so a loss could not have shown"
     return ""
 
 
@@ -83,37 +87,40 @@ class Ending(NamedTuple):
 
     acknowledged: int
     answering: Collection[str | None]
-    """The members that answered in the last part."""
+    """The members that responded in the closing phase of the final reads."""
     missing: Sequence[Operation] = ()
-    """The writes that none of them has."""
+    """The writes that none of the responding members has."""
     disputed: int = 0
-    """The number that some of them have, and others lack."""
+    """The number of writes that some responding members have, and others lack."""
     unread: int = 0
-    """The number that no read got to."""
+    """The number of writes that no final read reached."""
     is_catching_up: bool = False
-    """Whether writes were still appearing in the last part."""
+    """Whether writes were still appearing in the closing phase of the final reads."""
     latest_kept_ns: float = -math.inf
-    """When the latest write began that is still there."""
+    """The start of the latest write that is still present."""
     excuses: int = 0
-    """So many may be missing without the store's doing."""
+    """The number of writes that may be missing through no fault of the store."""
     behind: Collection[str] = ()
     """The members that lack a disputed write."""
     skipped: Mapping[str, Sequence[Operation]] = {}
-    """See `Kept.skipped`."""
+    """See `DurabilityResult.skipped`."""
 
 
 def has_stopped_changing(changed_ns: int, last_read_ns: int, final_reads: FinalReads) -> bool:
-    """Whether a member's data has been the same since before the last part, and was watched for long enough.
+    """Returns whether a member's data was stable from before the closing phase, and for long enough.
 
-    `changed_ns` is the first read that showed its final data. The reads since then must span a sixth of the
-    final reads' time, of which two thirds precede the last part.
+    `changed_ns` is the start of the first read that showed its final data. The reads since then must span a
+    sixth of the time of the final reads.
     """
     minimum_ns = (final_reads.last_part_ns - final_reads.began_ns) // 4
     return changed_ns < final_reads.last_part_ns <= last_read_ns and last_read_ns - changed_ns >= minimum_ns
 
 
 def kept_by(ending: Ending, final_reads: FinalReads | None, tested: Iterable[Moment]) -> Kept:
-    """`tested` are the moments at which the store had something to lose."""
+    """Decides which missing writes are lost, and why the others cannot be judged.
+
+    `tested` are the loss points at which the store had something to lose.
+    """
     kept = Kept(ending.acknowledged, [], 0, 0, tested=frozenset(tested))
     if final_reads is None:
         return kept._replace(judged=0, undecided=_NO_FINAL_READS)
@@ -123,7 +130,7 @@ def kept_by(ending: Ending, final_reads: FinalReads | None, tested: Iterable[Mom
         )
     missing = sorted(ending.missing, key=lambda write: (end_of(write), write.index))
     proven = (
-        [] if ending.is_catching_up else [each for each in missing if _is_lost(each, ending, final_reads)]
+        [] if ending.is_catching_up else [write for write in missing if _is_lost(write, ending, final_reads)]
     )
     excused = min(ending.excuses, len(missing))
     undecided = ""
@@ -166,7 +173,7 @@ def _why_not_lost(missing: Sequence[Operation], ending: Ending) -> str:
 
 
 def confirmed(kept: Kept, operations: Sequence[Operation], final_reads: FinalReads | None) -> Kept:
-    """Applies the same rules to what the general search has found in registers or lists."""
+    """Applies this module's rules to the losses that the general search found in registers or lists."""
     if final_reads is None:
         return kept._replace(gone=[], undecided=_NO_FINAL_READS)
     if not kept.gone:
@@ -182,11 +189,14 @@ def confirmed(kept: Kept, operations: Sequence[Operation], final_reads: FinalRea
         unread=len(kept.gone) - len(missing),
         latest_kept_ns=max((write.start for write in still_there), default=-math.inf),
     )
-    found = kept_by(ending, final_reads, kept.tested)
-    is_complete = kept.is_complete and found.is_complete
-    return kept._replace(gone=found.gone, undecided=found.undecided, is_complete=is_complete)
+    judged = kept_by(ending, final_reads, kept.tested)
+    is_complete = kept.is_complete and judged.is_complete
+    return kept._replace(gone=judged.gone, undecided=judged.undecided, is_complete=is_complete)
 
 
 def tested_by(first_acknowledged_ns: float, moments: Mapping[str, Moment]) -> list[Moment]:
-    """Where nothing is overwritten, any earlier write tests a moment."""
-    return [moment for moment in moments.values() if first_acknowledged_ns < moment.written_ns]
+    """Returns the loss points after the first acknowledged write.
+
+    Where nothing is overwritten, any earlier write would reveal a loss at such a point.
+    """
+    return [point for point in moments.values() if first_acknowledged_ns < point.written_ns]

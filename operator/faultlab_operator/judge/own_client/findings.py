@@ -16,40 +16,44 @@ from faultlab_operator.judge.validity import failed_to_start
 
 
 def client_doubts(run: RecordedRun) -> Iterator[Reason]:
-    """Yields nothing for the lab's own clients."""
+    """Yields the doubts about the user's own client. Yields nothing for the lab's own clients."""
     if run.contents is None or failed_to_start(run.record):
         return
-    troubles, final_reads, misses, assertions = run.client_notes
+    problems, final_reads, misses, assertions = run.client_notes
     for miss in misses:
         yield doubts.MISSING_FILES.about(miss=describe_miss(miss))
-    if mistake := next((each for each in troubles if each.what == "mistake"), None):
+    if mistake := next((problem for problem in problems if problem.what == "mistake"), None):
         yield doubts.CLIENT_MISTAKE.about(mistake=mistake.message)
-    if restart := next((each for each in troubles if each.what == "restart"), None):
+    if restart := next((problem for problem in problems if problem.what == "restart"), None):
         yield doubts.CLIENT_RESTARTED.about(why=restart.message)
     if write := run.contents.refuted:
         why = "it returned False" if write.error == UNEQUAL else f"of {write.error}"
         yield doubts.FAILED_WRITE_READ.about(f=write.f, time=seconds(write.start), why=why)
-    # An assertion may have rejected the answers, and then more time would not help.
+    # An assertion may have rejected the responses, and then more time would not help.
     if final_reads is not None and not assertions and not last_answers(run.operations, final_reads):
         yield doubts.FINAL_READS_UNANSWERED.about()
 
 
 def client_figures(run: RecordedRun) -> tuple[Figure, ...]:
-    """Duplicates are counted in every run, and fail only one that expects none."""
+    """Returns the figure for duplicated values.
+
+    They are counted in every run, but fail only one that forbids them.
+    """
     if run.contents is None or run.record.workload not in COLLECTIONS or not run.contents.checked:
         return ()
-    found = run.contents.violations.get(DUPLICATES)
-    return (Figure("duplicates", "Values that came more than once", found.total if found else 0),)
+    duplicates = run.contents.violations.get(DUPLICATES)
+    return (Figure("duplicates", "Values that came more than once", duplicates.total if duplicates else 0),)
 
 
 def client_notes(run: RecordedRun) -> tuple[str, ...]:
-    found = run.contents.violations.get(DUPLICATES) if run.contents else None
+    """Returns a note on duplicated values if there were some and no expectation mentions them."""
+    duplicates = run.contents.violations.get(DUPLICATES) if run.contents else None
     expect = run.record.scenario_spec.expect
-    if found is None or any(
-        each.check == DUPLICATES or each.anomaly == "duplicatedValues" for each in expect
+    if duplicates is None or any(
+        entry.check == DUPLICATES or entry.anomaly == "duplicatedValues" for entry in expect
     ):
         return ()
     return (
-        f"{counted(found.total, 'value')} came more than once. Drivers resend by themselves, so that fails a "
-        f"run only if it expects {DUPLICATES}.",
+        f"{counted(duplicates.total, 'value')} came more than once. Drivers resend by themselves, so that "
+        f"fails a run only if it expects {DUPLICATES}.",
     )

@@ -24,7 +24,7 @@ from faultlab_operator.judge.own_client.contents import (
 from faultlab_operator.judge.own_client.ending import Ending, has_stopped_changing, kept_by, tested_by
 
 _CHECKS: Final = {"unsent": UNEXPECTED, "duplicate": DUPLICATES, "conflict": OFFSETS}
-"""By the kind of violation; the other kinds are those of LOG_ORDER."""
+"""The check that each kind of violation belongs to. The other kinds belong to LOG_ORDER."""
 _END: Final = 2**63
 _PAIRS_SHOWN: Final = 20
 
@@ -32,6 +32,7 @@ _PAIRS_SHOWN: Final = 20
 def contents_of(
     operations: Sequence[Operation], final_reads: FinalReads | None, moments: Mapping[str, Moment]
 ) -> Contents:
+    """Compares the polls of a `log` workload with its sends."""
     logs = Logs(operations)
     by_check: defaultdict[str, list[Violation]] = defaultdict(list)
     refuted = None
@@ -41,8 +42,12 @@ def contents_of(
         else:
             by_check[_CHECKS.get(violation.kind, LOG_ORDER)].append(violation)
     violations = {
-        check: Found(len(found), found[0].message, tuple(map(_brief, found[0].operations)))
-        for check, found in by_check.items()
+        check: Found(
+            len(check_violations),
+            check_violations[0].message,
+            tuple(map(_brief, check_violations[0].operations)),
+        )
+        for check, check_violations in by_check.items()
     }
     sends = [send for send in logs.sends.values() if send.outcome == "ok"]
     ending = Ending(len(sends), ()) if final_reads is None else _ending(sends, logs.polls, final_reads)
@@ -51,14 +56,14 @@ def contents_of(
 
 
 def _brief(operation: Operation) -> Operation:
-    """The message of a violation names the pair that matters."""
+    """Replaces the result of a long poll by its size. The violation's message names the pair that matters."""
     if operation.f != "poll" or sum(map(len, operation.result.values())) <= _PAIRS_SHOWN:
         return operation
     return replace(operation, result={"count": sum(map(len, operation.result.values()))})
 
 
 class _FinalPolls:
-    """What each member has in the end."""
+    """The messages that each member showed in the final reads."""
 
     def __init__(self, polls: Sequence[Operation], final_reads: FinalReads) -> None:
         self._final_reads = final_reads
@@ -66,13 +71,13 @@ class _FinalPolls:
         """When each member last showed a message that it had not shown before."""
         self._last_poll_ns: dict[str | None, int] = {}
         self.first_seen_ns: dict[tuple[str | None, int], int] = {}
-        """By key and message."""
+        """When each (key, message) was first polled."""
         self._last_seen: defaultdict[str | None, dict[tuple[str | None, int], tuple[int, int]]] = defaultdict(
             dict
         )
-        """By member, key and message: when, and at which offset."""
+        """The time and the offset at which each member last showed each (key, message)."""
         spans: defaultdict[tuple[str | None, str | None], list[tuple[int, int]]] = defaultdict(list)
-        for poll in (each for each in polls if each.start >= final_reads.began_ns):
+        for poll in (op for op in polls if op.start >= final_reads.began_ns):
             pairs = poll.result[poll.key]
             self._last_poll_ns[poll.last_member] = poll.start
             for offset, message in pairs:
@@ -83,13 +88,16 @@ class _FinalPolls:
             if poll.start >= final_reads.last_part_ns:
                 first = poll.value[poll.key]
                 spans[poll.last_member, poll.key].append((first, max(first, pairs[-1][0]) if pairs else _END))
-        self._covered = {log: Intervals(sorted(each)) for log, each in spans.items()}
-        """By member and key: the offsets that the last part read. An empty poll covers all that follow."""
+        self._covered = {log: Intervals(sorted(ranges)) for log, ranges in spans.items()}
+        """The offsets that were read in the closing phase of the final reads, by (member, key).
+
+        An empty poll covers all offsets that follow.
+        """
         self.answering = {member for member, _ in spans}
         self.members = self.answering | self._last_seen.keys()
 
     def has(self, member: str | None, send: Operation) -> bool | None:
-        """Whether the member has the message; None if no poll tells."""
+        """Returns whether the member has the sent message, or None if no poll shows either way."""
         covered = self._covered.get((member, send.key), ())
         if seen := self._last_seen[member].get((send.key, send.value)):
             at_ns, offset = seen
@@ -116,10 +124,11 @@ class _FinalPolls:
 
 def _ending(sends: Sequence[Operation], polls: Sequence[Operation], final_reads: FinalReads) -> Ending:
     final = _FinalPolls(polls, final_reads)
-    missing, disputed, unread = [], 0, 0
+    missing: list[Operation] = []
+    disputed, unread = 0, 0
     latest_kept_ns, is_catching_up = -math.inf, False
     lacking: defaultdict[str | None, list[Operation]] = defaultdict(list)
-    for send in (each for each in sends if end_of(each) < final_reads.began_ns):
+    for send in (op for op in sends if end_of(op) < final_reads.began_ns):
         answers = {final.has(member, send) for member in final.members}
         if True in answers:
             disputed += False in answers
@@ -132,7 +141,7 @@ def _ending(sends: Sequence[Operation], polls: Sequence[Operation], final_reads:
             missing.append(send)
         else:
             unread += 1
-    skipped = {}
+    skipped: dict[str, list[Operation]] = {}
     for member, lacking_sends in lacking.items():
         if writes := final.find_skipped(member, lacking_sends, sends):
             skipped[str(member)] = writes

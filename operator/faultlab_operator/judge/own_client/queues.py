@@ -29,57 +29,61 @@ def _taken(dequeue: Operation) -> Intervals:
 def contents_of(
     operations: Sequence[Operation], final_reads: FinalReads | None, moments: Mapping[str, Moment]
 ) -> Contents:
+    """Compares the dequeues of a `queue` workload with its enqueues."""
+    # The start of the first dequeue of each value.
     delivered_ns: dict[int, int] = {}
-    """By value: when the first dequeue of it began."""
-    again: dict[int, Operation] = {}
+    redelivered: dict[int, Operation] = {}
     refused: dict[int, Operation] = {}
     unknown = 0
-    for each in operations:
-        if each.f == "enqueue" and each.outcome == "fail":
-            refused[each.value] = each
-        elif each.f == "dequeue" and each.outcome == "info":
+    for operation in operations:
+        if operation.f == "enqueue" and operation.outcome == "fail":
+            refused[operation.value] = operation
+        elif operation.f == "dequeue" and operation.outcome == "info":
             unknown += 1
-        elif each.f == "dequeue" and each.result in delivered_ns:
-            again.setdefault(each.result, each)
-        elif each.f == "dequeue" and each.result is not None:
-            delivered_ns[each.result] = each.start
+        elif operation.f == "dequeue" and operation.result in delivered_ns:
+            redelivered.setdefault(operation.result, operation)
+        elif operation.f == "dequeue" and operation.result is not None:
+            delivered_ns[operation.result] = operation.start
 
-    violations = {}
-    strange = [dequeue for dequeue, _ in unexpected_values(operations, "enqueue", _taken)]
-    if invented := [dequeue for dequeue in strange if dequeue.result not in refused]:
+    violations: dict[str, Found] = {}
+    unexpected = [dequeue for dequeue, _ in unexpected_values(operations, "enqueue", _taken)]
+    if invented := [dequeue for dequeue in unexpected if dequeue.result not in refused]:
         message = f"{_said(invented[0])}, which no client had enqueued"
-        violations[UNEXPECTED] = Found(len({each.result for each in invented}), message, (invented[0],))
-    if second := next(iter(again.values()), None):
+        violations[UNEXPECTED] = Found(len({dequeue.result for dequeue in invented}), message, (invented[0],))
+    if second := next(iter(redelivered.values()), None):
         message = f"{_said(second)}, as did one at {seconds(delivered_ns[second.result])}"
-        violations[DUPLICATES] = Found(len(again), message, (second,))
-    refuted = next((refused[each.result] for each in strange if each.result in refused), None)
+        violations[DUPLICATES] = Found(len(redelivered), message, (second,))
+    refuted = next((refused[dequeue.result] for dequeue in unexpected if dequeue.result in refused), None)
 
     ending, tested = _ending(operations, delivered_ns, final_reads, moments)
     kept = kept_by(ending._replace(excuses=unknown), final_reads, tested)
-    during = _during_outages(operations) if kept.excused and not kept.undecided else 0
-    if kept.excused > unknown - during:
+    during_outages = _during_outages(operations) if kept.excused and not kept.undecided else 0
+    if kept.excused > unknown - during_outages:
         undecided = (
             f"the queue lacks {counted(kept.excused, 'acknowledged message')}, and nobody can tell whether "
-            f"the {counted(during, 'dequeue')} that raised an error during an outage took any: let the "
-            "client's `open` connect, or `failed` recognise a refused connection"
+            f"the {counted(during_outages, 'dequeue')} that raised an error during an outage took any: "
+            "let the client's `open` connect, or `failed` recognise a refused connection"
         )
         kept = kept._replace(undecided=undecided)
     return Contents(kept, len(delivered_ns), violations, refuted)
 
 
 def _during_outages(operations: Iterable[Operation]) -> int:
-    """Counts the unknown dequeues that were a new client's first call, and ended at once, at a member that
-    had stopped answering."""
+    """Counts the dequeues with an unknown outcome that probably never reached a member.
+
+    Such a dequeue was a new client's first call, went to a member that had stopped responding, and ended at
+    once.
+    """
     count = 0
     working: set[int | str] = set()
     answered_ns: dict[str | None, int] = {}
-    for each in operations:
-        if each.outcome == "ok":
-            working.add(each.process)
-            answered_ns[each.last_member] = each.start
-        elif each.f == "dequeue" and each.outcome == "info" and each.process not in working:
-            is_silent = each.start - answered_ns.get(each.last_member, 0) > _MOMENT_NS
-            count += is_silent and each.given_up is not None and each.given_up - each.start < _MOMENT_NS
+    for op in operations:
+        if op.outcome == "ok":
+            working.add(op.process)
+            answered_ns[op.last_member] = op.start
+        elif op.f == "dequeue" and op.outcome == "info" and op.process not in working:
+            is_silent = op.start - answered_ns.get(op.last_member, 0) > _MOMENT_NS
+            count += is_silent and op.given_up is not None and op.given_up - op.start < _MOMENT_NS
     return count
 
 
@@ -93,10 +97,11 @@ def _ending(
     final_reads: FinalReads | None,
     moments: Mapping[str, Moment],
 ) -> tuple[Ending, set[Moment]]:
-    """Also returns the moments at which a message was waiting in the queue."""
+    """Returns what the final reads show, and the loss points at which a message was waiting in the queue."""
     if final_reads is None:
         return Ending(0, ()), set()
-    missing, tested = [], set[Moment]()
+    missing: list[Operation] = []
+    tested: set[Moment] = set()
     acknowledged, latest_kept_ns, is_catching_up = 0, -math.inf, False
     for enqueue in operations:
         if enqueue.f != "enqueue" or enqueue.outcome != "ok" or end_of(enqueue) >= final_reads.began_ns:
@@ -104,7 +109,9 @@ def _ending(
         acknowledged += 1
         taken_ns = delivered_ns.get(enqueue.value, math.inf)
         tested.update(
-            at for at in moments.values() if end_of(enqueue) < at.written_ns and taken_ns > at.read_ns
+            point
+            for point in moments.values()
+            if end_of(enqueue) < point.written_ns and taken_ns > point.read_ns
         )
         if enqueue.value not in delivered_ns:
             missing.append(enqueue)
@@ -112,8 +119,8 @@ def _ending(
         latest_kept_ns = enqueue.start
         is_catching_up |= taken_ns >= final_reads.last_part_ns
     answers = last_answers(operations, final_reads)
-    # Only an empty queue shows that a message is not there. If none is missing, any answer will do.
-    answering = {each.last_member for each in answers if each.result is None or not missing}
+    # Only an empty queue shows that a message is not there. If none is missing, any response will do.
+    answering = {read.last_member for read in answers if read.result is None or not missing}
     ending = Ending(
         acknowledged, answering, missing, is_catching_up=is_catching_up, latest_kept_ns=latest_kept_ns
     )

@@ -8,7 +8,7 @@ import heapq
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import Final
 
 from msgspec.structs import replace
@@ -25,9 +25,9 @@ from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, 
 from faultlab_operator.judge.own_client.ending import Ending, has_stopped_changing, kept_by, tested_by
 
 _GAPS_FOLLOWED: Final = 16
-"""How stale a read was is measured by the first value of so many of its gaps. It is a lower bound."""
+"""A read's staleness is measured by the first value of at most this many gaps, so it is a lower bound."""
 _BLOCK: Final = 1000
-"""Clients add values in nearly ascending order, so a block of so many was added within a short time."""
+"""The number of values in a block. Clients add in nearly ascending order, so a block spans a short time."""
 
 
 def _values(read: Operation) -> Intervals:
@@ -35,36 +35,36 @@ def _values(read: Operation) -> Intervals:
 
 
 def _brief(read: Operation) -> Operation:
-    """Without its values, which may be too many for a proof."""
+    """Returns the read without its values, which may be too many for a proof."""
     return replace(read, result={"count": read.result["count"]})
 
 
 def _union(parts: Iterable[Intervals]) -> Intervals:
-    return Intervals(sorted(each for part in parts for each in part.ranges()))
+    return Intervals(sorted(chain.from_iterable(values.ranges() for values in parts)))
 
 
 class _Scan:
-    """The first pass."""
+    """Collects ranges of values in one pass over the operations."""
 
     def __init__(self, final_reads: FinalReads | None) -> None:
         self._final_ns = math.inf if final_reads is None else final_reads.began_ns
         self.acknowledged = Intervals()
-        """Before the final reads."""
+        """The values that were acknowledged before the final reads."""
         self.refused = Intervals()
         self.first_acknowledged_ns = math.inf
         self.reads = 0
         self.stale: list[tuple[Operation, list[int]]] = []
-        """Each with some of the values that it misses."""
+        """Each stale read, with some of the values that it misses."""
         self.repeated = Intervals()
         self.first_repeated: Operation | None = None
         self.finals: defaultdict[str | None, list[Operation]] = defaultdict(list)
         self.spans: dict[int, list[int]] = {}
-        """By block of values: when its first and its last add began."""
+        """The starts of the first and the last add of each block of values."""
         self._due = Intervals()
         self._not_yet_due: list[tuple[float, int]] = []
 
     def watching(self, operations: Iterable[Operation]) -> Iterator[Operation]:
-        """Passes the operations on, which are ordered by start."""
+        """Records the operations while yielding them unchanged. They must be ordered by start."""
         waiting = self._not_yet_due
         for operation in operations:
             while waiting and waiting[0][0] < operation.start:
@@ -98,29 +98,30 @@ class _Scan:
 def contents_of(
     operations: Sequence[Operation], final_reads: FinalReads | None, moments: Mapping[str, Moment]
 ) -> Contents:
+    """Compares the reads of a `set` workload with its adds."""
     scan = _Scan(final_reads)
-    strange, first_strange = Intervals(), None
+    unexpected, first_unexpected = Intervals(), None
     refuted = Intervals()
     for read, values in unexpected_values(scan.watching(operations), "add", _values):
         refuted |= values & scan.refused
         if invented := values - scan.refused:
-            strange |= invented
-            first_strange = first_strange or (read, next(iter(invented)))
+            unexpected |= invented
+            first_unexpected = first_unexpected or (read, next(iter(invented)))
     ending, missing = _ending(operations, scan, final_reads)
-    missed = Intervals.of(value for _, values in scan.stale for value in values)
+    missed = Intervals.of(chain.from_iterable(values for _, values in scan.stale))
     adds = _adds(operations, missing | missed | refuted, scan.spans)
     latest_kept_ns = _latest_kept_ns(operations, missing)
     ending = ending._replace(missing=[adds[value] for value in missing], latest_kept_ns=latest_kept_ns)
     kept = kept_by(ending, final_reads, tested_by(scan.first_acknowledged_ns, moments))
 
-    violations = {}
-    if first_strange:
-        read, value = first_strange
+    violations: dict[str, Found] = {}
+    if first_unexpected:
+        read, value = first_unexpected
         message = f"{_said(read)} has {value}, which no client had added"
-        violations[UNEXPECTED] = Found(len(strange), message, (_brief(read),))
-    if twice := scan.first_repeated:
-        message = f"{_said(twice)} has {twice.result['repeated'][0][0]} more than once"
-        violations[DUPLICATES] = Found(len(scan.repeated), message, (_brief(twice),))
+        violations[UNEXPECTED] = Found(len(unexpected), message, (_brief(read),))
+    if repeating_read := scan.first_repeated:
+        message = f"{_said(repeating_read)} has {repeating_read.result['repeated'][0][0]} more than once"
+        violations[DUPLICATES] = Found(len(scan.repeated), message, (_brief(repeating_read),))
     first_refuted = adds[next(iter(refuted))] if refuted else None
     return Contents(kept._replace(staleness=_staleness(scan, adds)), scan.reads, violations, first_refuted)
 
@@ -132,27 +133,31 @@ def _said(read: Operation) -> str:
 def _ending(
     operations: Sequence[Operation], scan: _Scan, final_reads: FinalReads | None
 ) -> tuple[Ending, Intervals]:
-    """Returns it without `missing`, and the values of those writes."""
+    """Returns what the final reads show, and the acknowledged values that are missing.
+
+    The state's own `missing` is left empty, because the caller has to look up the adds of these values.
+    """
     from_ns = math.inf if final_reads is None else final_reads.last_part_ns
     last = {member: _values(reads[-1]) for member, reads in scan.finals.items() if reads[-1].start >= from_ns}
     if final_reads is None or not last:
         return Ending(len(scan.acknowledged), ()), Intervals()
+    final = list(chain.from_iterable(scan.finals.values()))
     # Not only the last reads: a member may pass each read on to another replica.
-    late = [read for reads in scan.finals.values() for read in reads if read.start >= from_ns]
-    somewhere = _union(map(_values, late)) & scan.acknowledged
-    disputed = _union(somewhere - values for values in last.values())
-    earlier = [read for reads in scan.finals.values() for read in reads if read.start < from_ns]
-    # A store that has only just begun to answer is compared with its first answers.
+    late = [read for read in final if read.start >= from_ns]
+    surviving = _union(map(_values, late)) & scan.acknowledged
+    disputed = _union(surviving - values for values in last.values())
+    earlier = [read for read in final if read.start < from_ns]
+    # A store that has only just begun to respond is compared with its first responses.
     earlier = earlier or [reads[0] for reads in scan.finals.values() if len(reads) > 1]
-    is_catching_up = not earlier or bool(somewhere - _union(map(_values, earlier)))
-    behind = [member for member, values in last.items() if somewhere - values]
-    skipped = {}
+    is_catching_up = not earlier or bool(surviving - _union(map(_values, earlier)))
+    behind = [member for member, values in last.items() if surviving - values]
+    skipped: dict[str, list[Operation]] = {}
     for member in behind:
         reads = scan.finals[member]
         if not has_stopped_changing(_find_last_change_ns(reads), reads[-1].start, final_reads):
             continue
         latest_ns = _latest_kept_ns(operations, scan.acknowledged - last[member])
-        lacking = _adds(operations, somewhere - last[member], scan.spans).values()
+        lacking = _adds(operations, surviving - last[member], scan.spans).values()
         if writes := [write for write in lacking if end_of(write) < latest_ns]:
             skipped[str(member)] = writes
     ending = Ending(
@@ -163,7 +168,7 @@ def _ending(
         behind=[str(member) for member in behind],
         skipped=skipped,
     )
-    return ending, scan.acknowledged - somewhere
+    return ending, scan.acknowledged - surviving
 
 
 def _find_last_change_ns(reads: Sequence[Operation]) -> int:
@@ -178,9 +183,9 @@ def _find_last_change_ns(reads: Sequence[Operation]) -> int:
 def _adds(
     operations: Sequence[Operation], wanted: Intervals, spans: Mapping[int, Sequence[int]]
 ) -> dict[int, Operation]:
-    """Returns the wanted adds by value. See `_Scan.spans`."""
+    """Returns the adds of these values, by value. See `_Scan.spans` for `spans`."""
     blocks = {value // _BLOCK for value in wanted}
-    adds = {}
+    adds: dict[int, Operation] = {}
     for first_ns, last_ns in Intervals(sorted(tuple(spans[block]) for block in blocks)).ranges():
         for operation in between(operations, first_ns, last_ns + 1):
             if operation.f == "add" and operation.value in wanted:
@@ -197,5 +202,8 @@ def _latest_kept_ns(operations: Sequence[Operation], missing: Intervals) -> floa
 
 
 def _staleness(scan: _Scan, adds: Mapping[int, Operation]) -> Staleness:
-    stale = [StaleRead(read, min((adds[each] for each in values), key=end_of)) for read, values in scan.stale]
+    stale: list[StaleRead] = []
+    for read, values in scan.stale:
+        earliest_missed = min((adds[value] for value in values), key=end_of)
+        stale.append(StaleRead(read, earliest_missed))
     return summary_of_staleness(scan.reads, stale)

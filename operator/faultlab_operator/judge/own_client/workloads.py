@@ -14,7 +14,7 @@ from faultlab_operator.judge.own_client.contents import Contents
 from faultlab_operator.judge.own_client.ending import confirmed, has_stopped_changing, last_answers
 
 COLLECTIONS: Final = {"set": sets.contents_of, "queue": queues.contents_of, "log": logs.contents_of}
-"""The workloads that the general checkers do not know."""
+"""The workloads that the general checkers do not know, each with the function that analyses it."""
 
 
 def contents_of(
@@ -23,6 +23,7 @@ def contents_of(
     final_reads: FinalReads | None,
     moments: Mapping[str, Moment],
 ) -> Contents:
+    """Compares what the user's own client read with what it wrote, by the rules of its workload."""
     if workload in COLLECTIONS:
         return COLLECTIONS[workload](operations, final_reads, moments)
     # The final reads wait for copies that lag, so no write is too recent for them.
@@ -38,12 +39,12 @@ def _compare_members(kept: Kept, operations: Sequence[Operation], final_reads: F
     for read in between(operations, final_reads.began_ns, 2**63):
         if read.outcome == "ok" and not read.is_write:
             reads_by_member[str(read.last_member)].append(read)
-    surviving = {value for read in last_answers(operations, final_reads) for value in _seen(read)}
-    skipped = {}
+    surviving = _collect_read_values(last_answers(operations, final_reads))
+    skipped: dict[str, list[Operation]] = {}
     for member, reads in reads_by_member.items():
         if writes := _find_skipped(operations, reads, surviving, final_reads):
             skipped[member] = writes
-    # A write that some member still has is not lost, even if a stale member happened to answer last.
+    # A write that some member still has is not lost, even if a stale member happened to respond last.
     covered = [missed for missed in kept.covered if surviving.isdisjoint(_written(missed.write))]
     return kept._replace(skipped=skipped, covered=covered)
 
@@ -58,14 +59,14 @@ def _find_skipped(
         if read.key not in last_reads or last_reads[read.key].result != read.result:
             changed_ns = read.start
         last_reads[read.key] = read
-    shown = {value for read in last_reads.values() for value in _seen(read)}
-    if surviving <= shown or not has_stopped_changing(changed_ns, reads[-1].start, final_reads):
+    member_values = _collect_read_values(last_reads.values())
+    if surviving <= member_values or not has_stopped_changing(changed_ns, reads[-1].start, final_reads):
         return []
     lacking: list[Operation] = []
     latest_ns = 0
     for key, _ in keys_of(operations):
         for write in key.acknowledged:
-            if not shown.isdisjoint(_written(write)):
+            if not member_values.isdisjoint(_written(write)):
                 latest_ns = max(latest_ns, write.start)
         last_read = last_reads.get(key.acknowledged[0].key) if key.acknowledged else None
         if last_read is not None and last_read.start >= final_reads.last_part_ns:
@@ -76,10 +77,30 @@ def _find_skipped(
 
 
 def _refuted(operations: Iterable[Operation]) -> Operation | None:
-    """For registers and lists, whose values are unique in a run."""
-    failed = {value: op for op in operations if op.outcome == "fail" for value in _written(op)}
-    seen = (value for op in (operations if failed else ()) if op.outcome == "ok" for value in _seen(op))
-    return next((failed[value] for value in seen if value in failed), None)
+    """Returns the first write that the client called failed, but whose value was read.
+
+    This works for registers and lists, whose values are unique in a run.
+    """
+    failed: dict[Any, Operation] = {}
+    for operation in operations:
+        if operation.outcome == "fail":
+            failed.update(dict.fromkeys(_written(operation), operation))
+    if not failed:
+        return None
+    for operation in operations:
+        if operation.outcome != "ok":
+            continue
+        for value in _seen(operation):
+            if value in failed:
+                return failed[value]
+    return None
+
+
+def _collect_read_values(reads: Iterable[Operation]) -> set[Any]:
+    values: set[Any] = set()
+    for read in reads:
+        values.update(_seen(read))
+    return values
 
 
 def _written(operation: Operation) -> Iterator[Any]:
@@ -93,6 +114,8 @@ def _written(operation: Operation) -> Iterator[Any]:
 
 def _seen(operation: Operation) -> Iterator[Any]:
     if operation.model is not None:
-        yield from (value for f, _, values in operation.result if f == "r" for value in values)
+        for f, _, values in operation.result:
+            if f == "r":
+                yield from values
     elif operation.f == "read":
         yield operation.result

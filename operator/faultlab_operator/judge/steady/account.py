@@ -1,10 +1,11 @@
-"""The story and the tables of a run on a service, which has no leader, keys or writes to tell of. Pure.
+"""Writes the story and the tables of a run on a service, which has no leader, keys or writes. Pure.
 
 `tests/e2e/recount/service.py` computes each number of these sentences a second time.
 """
 
 from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import chain
 from typing import Final, NamedTuple
 
 from faultlab.contract.run import FaultRecord, PeriodCpu, PeriodFigures, RunEvent, ServiceRecord, TableRecord
@@ -28,7 +29,7 @@ from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.contract import Sentence
 
 OUTAGE_NS: Final = NS_PER_S
-"""A shorter time without a success is not told as an outage."""
+"""A shorter time without a success is not reported as an outage."""
 MOST_NAMED: Final = 3
 
 
@@ -37,14 +38,14 @@ class _Chapter(NamedTuple):
 
     fault: str
     sentences: list[Sentence]
-    """The first describes the fault."""
+    """The sentences about the fault. The first describes the fault itself."""
     result: str
     severity: float
     """The share of the fault's time in which the service was unavailable."""
 
 
 class ServiceAccount:
-    """What there is to tell of one run, whatever it expected."""
+    """Describes what happened to a service in one run, whatever the scenario expected."""
 
     def __init__(self, record: RunRecord, steady: ServiceState, events: Sequence[RunEvent]) -> None:
         self._record, self._steady, self._events = record, steady, events
@@ -54,19 +55,22 @@ class ServiceAccount:
                 self._tallies[period] = steady.tally(period)
         self._recoveries: list[Recovery] = []
         with suppress(Unmeasurable):
-            # Without trouble, too few requests or too short a time say nothing.
+            # A recovery without a symptom says nothing if there were too few requests, or too little time.
             self._recoveries = [
-                each
-                for each in steady.recoveries
-                if (each.requests_since >= FEWEST if each.lasted else each.symptom)
-                and not steady.late_answers.explain_failures_in(each.period)
+                recovery
+                for recovery in steady.recoveries
+                if (recovery.requests_since >= FEWEST if recovery.lasted else recovery.symptom)
+                and not steady.late_answers.explain_failures_in(recovery.period)
             ]
         self._lacks_pods = bool(unrecovered(record))
         if self._lacks_pods:  # Nothing is back to normal then, however well the other pods serve.
-            self._recoveries = [each for each in self._recoveries if not each.lasted]
+            self._recoveries = [recovery for recovery in self._recoveries if not recovery.lasted]
 
     def figures(self) -> ServiceRecord:
-        worst = max(self._recoveries, key=lambda each: (each.is_open, each.after_ns), default=None)
+        """Returns the service's figures for verdict.json."""
+        worst = max(
+            self._recoveries, key=lambda recovery: (recovery.is_open, recovery.after_ns), default=None
+        )
         recovered = worst is not None and worst.lasted
         can_tell = self._lacks_pods or (worst is not None and not worst.is_too_short_to_tell)
         return ServiceRecord(
@@ -87,28 +91,31 @@ class ServiceAccount:
             columns["while recovering"] = recovering
         if "after" in self._tallies:
             columns[labels["after"]] = self._tallies["after"]
-        failing = {each.name for each in self._steady.still_failing.at_the_end}
+        failing = {endpoint.name for endpoint in self._steady.still_failing.at_the_end}
         return _by_period(self._tallies, labels), _by_endpoint(columns, failing), *exceptions
 
     def _while_recovering(self) -> Tally | None:
-        """The time that no period covers: from each heal until the next fault, or until `after` begins."""
+        """Tallies the time that no period covers: from each heal until the next fault, or until `after`."""
         timeline, after = self._steady.timeline, self._tallies.get("after")
         until_ns = timeline.end_ns if after is None else after.period.windows[0].start_ns
-        rests = (rest.windows[0] for rest in timeline.rests())
-        windows = (Window(rest.start_ns, min(rest.end_ns, until_ns)) for rest in rests)
-        period = Period(tuple(each for each in windows if each.length_ns >= SHORTEST_NS), timeline.end_ns)
+        healed_windows = (healed.windows[0] for healed in timeline.rests())
+        windows = (Window(healed.start_ns, min(healed.end_ns, until_ns)) for healed in healed_windows)
+        period = Period(
+            tuple(window for window in windows if window.length_ns >= SHORTEST_NS), timeline.end_ns
+        )
         return Tally(period, self._steady.requests.of(period)) if period.windows else None
 
     def story(self) -> Story:
         record, before = self._record, self._tallies.get("before")
         opening = [] if before is None else self._before(before)
         chapters = list(self._chapters())
-        timed = [sentence for chapter in chapters for sentence in chapter.sentences]
+        timed = list(chain.from_iterable(chapter.sentences for chapter in chapters))
         recoveries = [
-            Sentence(each.period.windows[0].start_ns + 1, self._describe_recovery(each))
-            for each in self._recoveries
+            Sentence(recovery.period.windows[0].start_ns + 1, self._describe_recovery(recovery))
+            for recovery in self._recoveries
         ]
-        timeline = [each.text for each in sorted([*timed, *recoveries], key=lambda each: each.time_ns)]
+        in_order = sorted([*timed, *recoveries], key=lambda sentence: sentence.time_ns)
+        timeline = [sentence.text for sentence in in_order]
         if len(timeline) > MAX_SENTENCES:
             timeline[MAX_SENTENCES:] = ["The run's events show what happened after that."]
         if (after := self._tallies.get("after")) is not None:
@@ -166,7 +173,10 @@ class ServiceAccount:
             yield _Chapter(fault.name, sentences, result, severity)
 
     def _late_restarts(self, fault: FaultRecord, window: Window) -> Iterator[Sentence]:
-        """Kubelet's back-off can outlast a kill, and the service is not to blame for that time."""
+        """Yields a sentence for each killed member that the kubelet's back-off kept down after the fault.
+
+        The service is not to blame for that time.
+        """
         for member in sorted(fault.onsets) if fault.action == "kill" else ():
             starts = (
                 event.time_ns or 0
@@ -174,7 +184,9 @@ class ServiceAccount:
                 if (event.type, event.subject) == ("Started", member)
             )
             # Kubernetes gives a container's start in whole seconds.
-            first_ns = min((each for each in starts if each > window.start_ns - NS_PER_S), default=0)
+            first_ns = min(
+                (start_ns for start_ns in starts if start_ns > window.start_ns - NS_PER_S), default=0
+            )
             if first_ns > window.end_ns + NS_PER_S:
                 yield Sentence(
                     window.end_ns,
@@ -188,9 +200,9 @@ class ServiceAccount:
         spared = len(tally.sent) > len(tally.failures)
         if spared and len(tally.failures) <= MOST_NAMED:
             yield f"Only {names(sorted(tally.failures))} failed."
-        gap: Window = max(tally.gaps(), key=lambda each: each.length_ns)
+        gap: Window = max(tally.gaps(), key=lambda window: window.length_ns)
         before = self._tallies.get("before")
-        usual_ns = 0 if before is None else max(each.length_ns for each in before.gaps())
+        usual_ns = 0 if before is None else max(window.length_ns for window in before.gaps())
         if gap.length_ns >= max(OUTAGE_NS, 2 * usual_ns):
             yield f"No request succeeded from {seconds(gap.start_ns)} to {seconds(gap.end_ns)}."
 
@@ -199,28 +211,28 @@ _LABELS: Final = {"before": "before", "fault": "during", "after": "after"}
 
 
 def cpu_by_period(steady: SteadyState) -> tuple[PeriodCpu, ...]:
-    """For the periods that a run has, on a service or on a store."""
-    found = []
+    """Returns the machine's CPU figures for each period that the run has, on a service or a store."""
+    summaries: list[PeriodCpu | None] = []
     for name in PERIODS:
         with suppress(Unmeasurable):
-            found.append(steady.starvation.summarize(name, steady.timeline.period(name).windows))
-    return tuple(filter(None, found))
+            summaries.append(steady.starvation.summarize(name, steady.timeline.period(name).windows))
+    return tuple(filter(None, summaries))
 
 
 def cpu_tables(periods: Sequence[PeriodCpu]) -> tuple[TableRecord, ...]:
-    """Folded unless the machine was busy."""
+    """Returns the table of CPU use by period, which is folded unless the machine was busy."""
     heads = ("period", "CPU pressure", "cores of the run", "cores of others", "busy through others")
     rows = tuple(
         (
-            _LABELS[each.name],
-            f"{each.pressure:.0%}",
-            f"{each.own_cores:.1f}",
-            f"{each.outside_cores:.1f}",
-            f"{each.busy_seconds:.1f} s",
+            _LABELS[period.name],
+            f"{period.pressure:.0%}",
+            f"{period.own_cores:.1f}",
+            f"{period.outside_cores:.1f}",
+            f"{period.busy_seconds:.1f} s",
         )
-        for each in periods
+        for period in periods
     )
-    is_calm = not any(each.busy_seconds for each in periods)
+    is_calm = not any(period.busy_seconds for period in periods)
     return (TableRecord("The machine by period", heads, rows, folded=is_calm),) if rows else ()
 
 
@@ -242,9 +254,7 @@ def _outcomes(tally: Tally) -> str:
 
 
 def _figures(name: str, tally: Tally) -> PeriodFigures:
-    p50_ms, p99_ms = (
-        None if (ns := tally.percentile_ns(each)) is None else ns / NS_PER_MS for each in (50, 99)
-    )
+    p50_ns, p99_ns = tally.percentile_ns(50), tally.percentile_ns(99)
     return PeriodFigures(
         name=name,
         seconds=tally.period.length_ns / NS_PER_S,
@@ -252,41 +262,46 @@ def _figures(name: str, tally: Tally) -> PeriodFigures:
         failed=tally.failed,
         throughput=tally.per_second,
         availability=tally.availability,
-        p50_ms=p50_ms,
-        p99_ms=p99_ms,
+        p50_ms=None if p50_ns is None else p50_ns / NS_PER_MS,
+        p99_ms=None if p99_ns is None else p99_ns / NS_PER_MS,
     )
 
 
 def _by_period(tallies: Mapping[str, Tally], labels: Mapping[str, str]) -> TableRecord:
-    rows = tuple(
-        (
+    rows: list[tuple[str, ...]] = []
+    for name, tally in tallies.items():
+        p50_ns, p99_ns = tally.percentile_ns(50), tally.percentile_ns(99)
+        row = (
             labels[name],
             duration(tally.period.length_ns),
             f"{tally.total:,}",
             f"{tally.failed:,}",
             f"{tally.per_second:,.1f}",
-            *("-" if (ns := tally.percentile_ns(each)) is None else duration(ns) for each in (50, 99)),
+            "-" if p50_ns is None else duration(p50_ns),
+            "-" if p99_ns is None else duration(p99_ns),
             "-" if tally.availability is None else percent(tally.availability),
         )
-        for name, tally in tallies.items()
-    )
+        rows.append(row)
     heads = ("period", "length", "requests", "failed", "served/s", "p50", "p99", "available")
-    return TableRecord("Requests by period", heads, rows)
+    return TableRecord("Requests by period", heads, tuple(rows))
 
 
 def _by_endpoint(tallies: Mapping[str, Tally], still_failing: Container[str]) -> TableRecord:
-    """`tallies` are by their labels. The routes that are still failing come first, however rare they are."""
+    """Returns the table of failures by endpoint, with a column for each tally, which is keyed by its label.
+
+    The routes that are still failing come first, however rare they are.
+    """
 
     def rank(endpoint: str) -> tuple[bool, int, int, str]:
-        failed = sum(each.failures[endpoint] for each in tallies.values())
-        sent = sum(each.sent[endpoint] for each in tallies.values())
+        failed = sum(tally.failures[endpoint] for tally in tallies.values())
+        sent = sum(tally.sent[endpoint] for tally in tallies.values())
         return not (failed and route_of(endpoint) in still_failing), -failed, -sent, endpoint
 
-    endpoints = sorted({endpoint for tally in tallies.values() for endpoint in tally.sent}, key=rank)
-    rows = tuple(
-        (endpoint, *(f"{each.failures[endpoint]:,} of {each.sent[endpoint]:,}" for each in tallies.values()))
-        for endpoint in endpoints[:MAX_ROWS]
-    )
-    some = f", {MAX_ROWS} of {len(endpoints)}" if len(endpoints) > MAX_ROWS else ""
+    endpoints = sorted(set[str]().union(*(tally.sent for tally in tallies.values())), key=rank)
+    rows: list[tuple[str, ...]] = []
+    for endpoint in endpoints[:MAX_ROWS]:
+        cells = [f"{tally.failures[endpoint]:,} of {tally.sent[endpoint]:,}" for tally in tallies.values()]
+        rows.append((endpoint, *cells))
+    suffix = f", {MAX_ROWS} of {len(endpoints)}" if len(endpoints) > MAX_ROWS else ""
     heads = ("endpoint", *(f"failed {label}" if len(tallies) > 1 else "failed" for label in tallies))
-    return TableRecord(f"Requests by endpoint{some}", heads, rows)
+    return TableRecord(f"Requests by endpoint{suffix}", heads, tuple(rows))

@@ -10,14 +10,17 @@ from faultlab_operator.runs.record import RunRecord
 
 
 def missed_by_affinity(record: RunRecord) -> list[Reason]:
-    """A reason for each fault that hit only some of the pods behind a Service with session affinity."""
+    """Returns a reason for each fault that hit only some pods behind a Service with session affinity."""
     # A removed pod is no member at the end, but its workload still has one there.
     workloads = {record.workloads[member] for member in record.sticky if member in record.workloads}
-    behind = {*record.sticky, *(pod for pod, workload in record.workloads.items() if workload in workloads)}
+    service_pods = {
+        *record.sticky,
+        *(pod for pod, workload in record.workloads.items() if workload in workloads),
+    }
     partial = [
         fault
         for fault in record.faults
-        if 0 < len(behind.intersection(fault.pods or ())) < len(record.sticky)
+        if 0 < len(service_pods.intersection(fault.pods or ())) < len(record.sticky)
         and not is_measured(record, fault.name)
     ]
     return [doubts.SESSION_AFFINITY.about(fault=fault.name) for fault in partial]

@@ -25,7 +25,7 @@ DEVIATIONS: Final = 3
 
 
 class Usage(NamedTuple):
-    """Calls and requests of the same stretches of time."""
+    """The calls that reached the pods, and the load's requests in the same time."""
 
     calls: int
     requests: int
@@ -44,13 +44,15 @@ class _Finding(NamedTuple):
 
 
 def check_amplification(entry: ExpectEntry, run: RecordedRun, timeline: Timeline) -> CheckRecord:
-    """The worst of the timeline's HTTP faults decides, over the whole period or under a single fault."""
+    """Checks `amplification`. The worst HTTP fault decides, over the whole period or a single fault."""
     name, during = AMPLIFICATION.name, entry.during or "fault"
     try:
         findings = list(_findings(entry, run, timeline))
     except Unmeasurable as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
-    worst = max(findings, key=lambda each: (each.result == "fail", each.result == "unknown", each.factor))
+    worst = max(
+        findings, key=lambda finding: (finding.result == "fail", finding.result == "unknown", finding.factor)
+    )
     if worst.result == "pass" and run.record.aborted:
         return CheckRecord(name, "unknown", 0, 0.0, f"the run was aborted; until then {worst.message}")
     if worst.result == "unknown":
@@ -70,7 +72,7 @@ def check_amplification(entry: ExpectEntry, run: RecordedRun, timeline: Timeline
 
 
 def _findings(entry: ExpectEntry, run: RecordedRun, timeline: Timeline) -> Iterator[_Finding]:
-    """Raises Unmeasurable."""
+    """Yields a finding for each HTTP fault, and for each window that fails by itself. Raises Unmeasurable."""
     if not run.record.calls:
         raise Unmeasurable("no calls were counted, which takes an HTTP fault in the scenario's own namespace")
     windows = timeline.period(entry.during or "fault").windows
@@ -85,18 +87,18 @@ def _findings(entry: ExpectEntry, run: RecordedRun, timeline: Timeline) -> Itera
         # Mild faults must not make up for one that breaks the bound.
         for window in windows if len(windows) > 1 else ():
             with suppress(Unmeasurable):
-                found = _compare(entry, calls, usage(calls, run, [window]), usual, window.start_ns)
-                if found.result == "fail":
-                    yield found
+                finding = _compare(entry, calls, usage(calls, run, [window]), usual, window.start_ns)
+                if finding.result == "fail":
+                    yield finding
 
 
 def usage(calls: CallsRecord, run: RecordedRun, windows: Sequence[Window]) -> Usage:
-    """Counts from the first to the last reading inside each window. Raises Unmeasurable."""
+    """Counts calls and requests from the first to the last reading in each window. Raises Unmeasurable."""
     assert run.record.load_started_at is not None, "a run with periods had a load"
     zero_ns = wall_ns(run.record.load_started_at)
     called = requested = 0
     for window in windows:
-        inside = [each for each in calls.readings if window.holds(each.time_ns - zero_ns)]
+        inside = [reading for reading in calls.readings if window.holds(reading.time_ns - zero_ns)]
         if not inside or inside[-1].time_ns - inside[0].time_ns < window.length_ns / 3:
             raise Unmeasurable("the calls were not counted for long enough")
         first, last = inside[0], inside[-1]
@@ -118,7 +120,7 @@ def _usual(calls: CallsRecord, run: RecordedRun, windows: Sequence[Window], when
 
 
 def _compare(entry: ExpectEntry, calls: CallsRecord, found: Usage, usual: Usage, start_ns: int) -> _Finding:
-    """Raises Unmeasurable."""
+    """Compares the observed calls per request with the usual ones. Raises Unmeasurable."""
     limit, when = float(entry.at_most or 0), in_words(entry.during or "fault")
     # A storm can be evident even if it leaves the users time for only a few requests.
     requests = max(found.requests, FEWEST)

@@ -27,7 +27,7 @@ from faultlab_operator.judge.windows import load_end
 from faultlab_operator.runs.record import RunRecord
 
 LAST_NS: Final = 2 * NS_PER_S
-"""The requests of this last part of the load show whether the service was well when the audits began."""
+"""The requests in this last part of the load show whether the service was healthy for the audits."""
 WAITED_NS: Final = NS_PER_S
 """A load takes less than this to end, unless the lab waits for the service."""
 FEWEST_ERRORS: Final = 3
@@ -42,11 +42,11 @@ MISLEADING: Final = (
     doubts.MISSING_FILES,
     doubts.LOAD_BROKEN,
 )
-"""After these, a fault may still have been active, or the file's own records may be wrong."""
+"""The doubts after which a fault may still have been active, or the file's own records may be wrong."""
 
 
 def check_audits(measured: Measurements, steady: SteadyState, reasons: Sequence[Reason]) -> list[CheckRecord]:
-    """Returns the checks in the order of the file. `reasons` are the run's doubts."""
+    """Returns a check for each audit, in the order of the Locust file. `reasons` are the run's doubts."""
     by_listener: dict[tuple[str, int, str], list[Audit]] = {}
     for audit in report_in(measured.run).audits:
         by_listener.setdefault((audit.file, audit.line, audit.name), []).append(audit)
@@ -61,7 +61,7 @@ def check_audits(measured: Measurements, steady: SteadyState, reasons: Sequence[
         obstacle = ""
 
     functions = [function for _, _, function in by_listener]
-    checks = []
+    checks: list[CheckRecord] = []
     for (file, line, function), audits in sorted(by_listener.items()):
         name = _name(function, file, line, is_unique=functions.count(function) == 1)
         checks.append(_check(name, audits, obstacle))
@@ -69,14 +69,17 @@ def check_audits(measured: Measurements, steady: SteadyState, reasons: Sequence[
 
 
 def all_audits(checks: Sequence[CheckRecord]) -> CheckRecord:
-    """Sums up the result of `check_audits` for an entry of `expect`: the worst of them decides."""
+    """Returns the worst result of `check_audits`, which decides an `audit` entry of `expect`."""
     if not checks:
         return CheckRecord(AUDIT.name, "unknown", 0, 0.0, "the Locust file has no audit that ran")
-    return max(checks, key=lambda each: (each.result == "fail", each.result == "unknown"))
+    return max(checks, key=lambda check: (check.result == "fail", check.result == "unknown"))
 
 
 def describe_wait(measured: Measurements, steady: SteadyState, checks: Sequence[CheckRecord]) -> list[str]:
-    """For the story, whose last period may end with a service that has yet to recover."""
+    """Returns a sentence for the story if the load went on until the service had recovered for the audits.
+
+    Without it, the story's last period could end with a service that has yet to recover.
+    """
     operations = measured.run.operations
     is_decided = any(check.check == AUDIT.name and check.result != "unknown" for check in checks)
     if not is_decided or operations[-1].start < steady.timeline.end_ns + WAITED_NS:
@@ -85,14 +88,17 @@ def describe_wait(measured: Measurements, steady: SteadyState, checks: Sequence[
 
 
 def _name(function: str, file: str, line: int, *, is_unique: bool) -> str:
-    """`audit nothing_is_lost`. A listener without a telling name is known by its place."""
+    """Returns a name such as `audit nothing_is_lost`, or a location if the name is not distinct."""
     if not is_unique or function in ("_", "<lambda>"):
         return printable(f"{AUDIT.name} {file}:{line}")
     return AUDIT.name if function == AUDIT.name else printable(f"{AUDIT.name} {function}")
 
 
 def _check(name: str, audits: Sequence[Audit], obstacle: str) -> CheckRecord:
-    """`audits` are the results of one listener in all processes that ran it."""
+    """Merges the results of one listener in all processes into a check.
+
+    `obstacle` says why the audit may have been misled, which makes it unknown. It is empty otherwise.
+    """
     time_ms = max(audit.time_ms for audit in audits)
     failed = [audit for audit in audits if audit.outcome == "failed"]
     undecided = next(filter(None, map(_why_undecided, audits)), "")
@@ -121,7 +127,7 @@ def _check(name: str, audits: Sequence[Audit], obstacle: str) -> CheckRecord:
 
 
 def _why_undecided(audit: Audit) -> str:
-    """Empty for an audit that passed or failed."""
+    """Returns why an audit reached no result, or an empty string if it passed or failed."""
     text = make_one_line(audit.message)
     match audit.outcome:
         case "unanswered":
@@ -142,23 +148,26 @@ def _why_undecided(audit: Audit) -> str:
 
 
 def _messages(failed: Sequence[Audit]) -> str:
-    """Each worker knows only its own users, so their messages may differ, and all of them count."""
+    """Joins the distinct messages. Each worker knows only its own users, so all their messages count."""
     messages = list(dict.fromkeys(make_one_line(audit.message).removesuffix(".") for audit in failed))
     return "; ".join(messages[:MOST_MESSAGES])
 
 
 def _where(failed: Sequence[Audit]) -> str:
-    """`locustfile.py, line 12, in 2 workers`."""
+    """Returns text such as `locustfile.py, line 12, in 2 workers`."""
     workers = {audit.process for audit in failed if isinstance(audit.process, int)}
     processes = [counted(len(workers), "worker")] if workers else []
     if any(audit.process == "master" for audit in failed):
         processes.append("the master")
-    place = printable(failed[0].place)
-    return f"{place}, in {names(processes)}" if processes else place
+    location = printable(failed[0].place)
+    return f"{location}, in {names(processes)}" if processes else location
 
 
 def _only_the_master_disagrees(failed: Sequence[Audit], audits: Sequence[Audit]) -> bool:
-    """As with `assert ORDERS`. An assertion that only the master reaches is meant for it, and counts."""
+    """Returns whether an assertion failed in the master and held in a worker, as `assert ORDERS` does.
+
+    An assertion that only the master reaches is meant for it, so its failure counts.
+    """
     if any(audit.process != "master" for audit in failed):
         return False
     return any(failed[0].place in audit.reached for audit in audits if audit.process != "master")
@@ -166,8 +175,8 @@ def _only_the_master_disagrees(failed: Sequence[Audit], audits: Sequence[Audit])
 
 def _pods_down(record: RunRecord) -> str:
     """Names a workload without any ready pod. Requests do not show that a queue's consumer is missing."""
-    unready = {each.pod for each in record.unready} | {each.pod for each in record.crashes}
-    members = {pod for pods in record.members.values() for pod in pods}
+    unready = {container.pod for container in record.unready} | {crash.pod for crash in record.crashes}
+    members = set[str]().union(*record.members.values())
     serving = {record.workloads.get(pod, pod) for pod in members - unready}
     down = sorted({record.workloads.get(pod, pod) for pod in unready} - serving)
     return f"{down[0]} was not ready" if down else ""
@@ -192,11 +201,14 @@ def _requests_down(measured: Measurements, steady: SteadyState) -> str:
 
 
 def _is_unserved(request: Request) -> bool:
-    """A 404, or an answer that the file rejects, may be the very damage that the audit is to find."""
+    """Returns whether a request hung, got no status or got a 5xx.
+
+    A 404, or a response that the Locust file rejects, may be the very damage that the audit is to find.
+    """
     status = status_of(request.operation)
     return request.failed and (request.hung or status is None or status >= 500)
 
 
 def make_one_line(text: str) -> str:
-    """Like `printable`, but the load has already limited the length of a message."""
+    """Replaces control characters by spaces. The load has already limited the length of a message."""
     return "".join(letter if letter.isprintable() else " " for letter in text)

@@ -19,18 +19,21 @@ from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
 LATENCIES: Final = {"p99": 99, "latencyMs": 50}
-"""The percentile of each."""
+"""The percentile that each latency check measures."""
 
 
 class Finding(NamedTuple):
+    """The result of comparing a figure with its bounds."""
+
     result: Literal["pass", "fail", "unknown"]
     message: str
     limit_ns: float | None = None
-    """For a latency: its bound."""
+    """The bound, if the figure is a latency."""
     is_hidden: bool = False
     """Whether hangs or an outage broke the bound, although the figure itself keeps it."""
 
     def offends(self, request: Request) -> bool:
+        """Returns whether the request counts against the bound: it failed, or exceeded the limit."""
         return (
             request.failed
             if self.limit_ns is None
@@ -50,8 +53,11 @@ class Bounds:
         *,
         of_users: bool,
     ) -> None:
-        """The bounds are multiples of `unit`. `of_users`: whether the requests are those of a service's
-        users, who may wait for ever; a store's clients give up by themselves."""
+        """Reads the entry's bounds as multiples of `unit`.
+
+        `is_service` means that the requests come from a service's users, who may wait forever. A store's
+        clients give up by themselves.
+        """
         self._entry, self._unit, self._requests, self._before = entry, unit, requests, before
         self._of_users = of_users
         self._figure = check_of(entry)
@@ -60,6 +66,7 @@ class Bounds:
         self._limit_ns = (self._most or 0) * NS_PER_MS if is_limited else None
 
     def compare(self, tally: Tally, during: str) -> Finding:
+        """Compares the tally of the period `during` with the bounds."""
         entry, figure = self._entry, self._figure
         value, text = measure(figure, tally)
         needed = needed_requests(entry)
@@ -68,14 +75,14 @@ class Bounds:
             return Finding("unknown", too_few(count, needed, during) + _unlisted(tally))
         if entry.relative_to:
             text += f", {value / self._unit:.2f} times the figure {in_words(entry.relative_to)}"
-        holds = (self._least is None or value >= self._least) and (self._most is None or value <= self._most)
-        is_evident, seems_to_hold = bool(tally.traffic.hangs), holds
-        if holds and (hang := self._hidden_hang(tally) or self._hidden_outage(tally)):
-            holds, is_evident, text = False, True, f"{text}, but {hang}"
-        if not self._is_proven(tally, count, holds=holds, is_evident=is_evident):
+        is_met = (self._least is None or value >= self._least) and (self._most is None or value <= self._most)
+        is_evident, seems_met = bool(tally.traffic.hangs), is_met
+        if is_met and (hang := self._hidden_hang(tally) or self._hidden_outage(tally)):
+            is_met, is_evident, text = False, True, f"{text}, but {hang}"
+        if not self._is_proven(tally, count, holds=is_met, is_evident=is_evident):
             return Finding("unknown", f"{too_few(count, needed, during)} ({text}){_unlisted(tally)}")
         message = f"{text}; {self._describe_bounds()} expected{_unlisted(tally)}"
-        return Finding("pass" if holds else "fail", message, self._limit_ns, seems_to_hold and not holds)
+        return Finding("pass" if is_met else "fail", message, self._limit_ns, seems_met and not is_met)
 
     def _describe_bounds(self) -> str:
         """Returns the bounds in the notation of the figure beside them: `at most 5%`, not `at most 0.05`."""
@@ -84,11 +91,14 @@ class Bounds:
         format_bound = milliseconds if self._figure in LATENCIES else _exact_percent
         bounds = {"at least": self._least, "at most": self._most}
         return " and ".join(
-            f"{words} {format_bound(bound)}" for words, bound in bounds.items() if bound is not None
+            f"{prefix} {format_bound(bound)}" for prefix, bound in bounds.items() if bound is not None
         )
 
     def _is_proven(self, tally: Tally, count: int, *, holds: bool, is_evident: bool) -> bool:
-        """Whether `count` requests are enough for the result. `is_evident`: a hang or an outage shows it."""
+        """Returns whether `count` requests are enough for the result.
+
+        `is_evident` means that a hang or an outage shows the result.
+        """
         if self._figure == "throughput":
             return count > 0
         needed, share = needed_requests(self._entry), tolerated_share(self._entry)
@@ -102,7 +112,10 @@ class Bounds:
 
     @property
     def tolerated(self) -> float | None:
-        """The share of the time that may go without answers; None if the bound is not about bad requests."""
+        """The share of the time that may go without responses.
+
+        None if the bound is not about bad requests.
+        """
         if self._figure == "errorRate":
             return self._most
         if self._figure == "availability":
@@ -110,26 +123,33 @@ class Bounds:
         return 0.01 if self._figure == "p99" and self._most is not None else None
 
     def _hidden_hang(self, tally: Tally) -> str:
-        """A clause about hangs that break the bound, although the few requests that they made do not."""
+        """Describes hangs that break the bound although they produced too few requests to do so, or returns
+        "".
+        """
         share, whole_ns = self.tolerated, tally.period.length_ns
         if share is None or not tally.traffic.hangs:
             return ""
-        least_ns = max(self._requests.timeout_ns, round(self._limit_ns or 0))
-        stalls = [whole_stall(tally, least_ns)]
+        min_stall_ns = max(self._requests.timeout_ns, round(self._limit_ns or 0))
+        stalls = [whole_stall(tally, min_stall_ns)]
         if self._of_users:
-            of_endpoints = endpoint_stalls(tally, least_ns, self._before)
+            of_endpoints = endpoint_stalls(tally, min_stall_ns, self._before)
             stalls += sorted(of_endpoints, key=lambda stall: -stall.length_ns)
         for stall in stalls:
             if stall.length_ns > share * whole_ns:
                 return stall.describe(whole_ns)
         if self._of_users:
-            late = (each for each in self._requests.of(tally.period) if each.latency_ns > least_ns)
+            late = (
+                request for request in self._requests.of(tally.period) if request.latency_ns > min_stall_ns
+            )
             if (stuck := stuck_users(tally, late)).share > share:
                 return stuck.describe("waited for one answer for most of that time")
         return ""
 
     def _hidden_outage(self, tally: Tally) -> str:
-        """The same for errors. `availability` goes by time anyway, and they are no part of a latency."""
+        """Describes an outage that breaks `errorRate` although it produced few requests, or returns "".
+
+        Other bounds need no such rule: `availability` is measured by time, and errors have no latency.
+        """
         if self._figure != "errorRate" or self._most is None or not self._of_users:
             return ""
         length_ns, whole_ns = outage_ns(tally, self._requests.timeout_ns), tally.period.length_ns
@@ -139,7 +159,10 @@ class Bounds:
 
 
 def measure(figure: str, tally: Tally) -> tuple[float | None, str]:
-    """The figure (latencies in milliseconds) and a clause that states it."""
+    """Returns the figure's value and a clause that states it, or (None, "").
+
+    Latencies are in milliseconds.
+    """
     requests = counted(tally.total, "request")
     if figure == "throughput":
         return tally.per_second, f"{tally.per_second:,.1f} requests/s were served"
@@ -153,11 +176,13 @@ def measure(figure: str, tally: Tally) -> tuple[float | None, str]:
         return latency_ns / NS_PER_MS, f"{what} was {duration(latency_ns)}"
     if tally.error_rate is None or tally.availability is None:
         return None, ""
-    how = f": {describe_problems(tally.problems)}" if tally.failed else ""
+    problems = f": {describe_problems(tally.problems)}" if tally.failed else ""
     if figure == "availability":
-        text = f"availability was {percent(tally.availability)}; {tally.failed:,} of {requests} failed{how}"
+        text = (
+            f"availability was {percent(tally.availability)}; {tally.failed:,} of {requests} failed{problems}"
+        )
         return round(tally.availability, 9), text
-    return tally.error_rate, f"{tally.failed:,} of {requests} failed ({percent(tally.error_rate)}){how}"
+    return tally.error_rate, f"{tally.failed:,} of {requests} failed ({percent(tally.error_rate)}){problems}"
 
 
 def _bound(entry: ExpectEntry, field: str, unit: float) -> float | None:
@@ -169,7 +194,7 @@ def _bound(entry: ExpectEntry, field: str, unit: float) -> float | None:
 
 
 def _exact_percent(share: float) -> str:
-    """Unlike `percent`, this does not round a bound such as 99.99%."""
+    """Formats a share as a percentage without rounding, which would spoil a bound such as 99.99%."""
     return f"{share * 100:g}%"
 
 

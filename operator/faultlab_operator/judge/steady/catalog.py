@@ -14,11 +14,11 @@ READY_ENDPOINTS: Final = "readyEndpoints"
 RESTARTS: Final = "restarts"
 PERIODS: Final = ("before", "fault", "after")
 FEWEST: Final = 20
-"""No share and no baseline rests on fewer requests."""
+"""The number of requests that any share or baseline needs."""
 NEEDED_FOR_NONE: Final = 100
-"""The requests that a bound needs which tolerates no failure at all."""
+"""The number of requests needed for a bound that tolerates no failure at all."""
 HOLD_S: Final = 5.0
-"""How long the load goes on after the time that `recovered` allows, to see that the service stays well."""
+"""How long the load goes on after the time that `recovered` allows, to see that the service stays healthy."""
 
 
 class Bounded(NamedTuple):
@@ -141,18 +141,18 @@ _DECLARED_OF_PODS: Final = (
     ),
 )
 OF_PODS: Final[Mapping[str, Check[Bounded]]] = {check.name: check for check in _DECLARED_OF_PODS}
-"""The checks that rest on the Kubernetes API, and not on requests. Each takes its `healthy` bound only."""
+"""The checks that rest on the Kubernetes API, and not on requests. Each takes only its healthy bound."""
 OF_SERVICES: Final = (*STEADY, *OF_PODS, AMPLIFICATION.name, NO_LEAKS.name, AUDIT.name)
 """The names of all checks that a service can be expected to pass."""
 
 
 def check_of(entry: ExpectEntry) -> str:
-    """The check that an entry of `expect` runs; empty for an anomaly that is not one of the steady state."""
+    """Returns the check that an entry of `expect` runs. Empty for an anomaly outside the steady state."""
     return entry.check or BY_ANOMALY.get(entry.anomaly or "", "")
 
 
 def tolerated_share(entry: ExpectEntry) -> float | None:
-    """The share of bad requests that an expectation tolerates; None if its bound is not about a share."""
+    """Returns the share of bad requests that an entry tolerates, or None if its bound is not a share."""
     name = check_of(entry)
     if entry.relative_to or name not in STEADY or not (bound := entry.bound(STEADY[name].by.healthy)):
         return None
@@ -164,7 +164,10 @@ def tolerated_share(entry: ExpectEntry) -> float | None:
 
 
 def needed_requests(entry: ExpectEntry) -> int:
-    """With fewer requests, a single bad one would break the bound, so their absence says nothing about it."""
+    """Returns how many requests the entry's bound needs to pass.
+
+    With fewer, a single bad request would break the bound, so the absence of one says nothing about it.
+    """
     share = tolerated_share(entry)
     if share is None:
         return FEWEST
@@ -176,6 +179,6 @@ def claims_recovery(expect: Iterable[ExpectEntry]) -> bool:
 
 
 def recovery_allowance_s(expect: Iterable[ExpectEntry]) -> float | None:
-    """The longest time that the expectations allow for recovering; None if none is about that."""
+    """Returns the longest time that any expectation allows for recovery, or None if none is about that."""
     bounds = (Duration(entry.at_most or "").seconds for entry in expect if check_of(entry) == RECOVERED)
     return max(bounds, default=None)

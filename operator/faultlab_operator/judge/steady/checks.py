@@ -41,7 +41,7 @@ from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
 UNHEALTHY: Final = 0.1
-"""A service of which a greater share of requests failed before the fault has no steady state to return to."""
+"""A service with a higher error rate before the fault has no steady state to return to."""
 UNDISTURBED_PERCENTILE: Final = 25
 """On a busy machine the faster requests show what a service's latency would be."""
 IDLE_AFTER: Final = 0.05
@@ -58,7 +58,7 @@ class SteadyState:
     """Measures a run's periods, each once, and checks expectations against them."""
 
     OF_USERS: ClassVar[bool] = False
-    """See `Bounds`."""
+    """Whether the requests come from a service's users. See `Bounds`."""
     REQUESTS: ClassVar[type[Requests]] = Requests
     """Decides which requests count as failed."""
 
@@ -69,7 +69,7 @@ class SteadyState:
         changes: Sequence[LoadChange],
         endpoint: str = "",
     ) -> None:
-        """With `endpoint`, only its requests count."""
+        """If `endpoint` is given, only the requests to it count."""
         self._run, self._record = run, run.record
         self._changes, self._endpoint = changes, endpoint
         self._tallies: dict[str, Tally] = {}
@@ -79,7 +79,10 @@ class SteadyState:
         self.starvation = Starvation(run.record, changes)
 
     def handles(self, entry: ExpectEntry) -> bool:
-        """A store's figures over `warmUp`, `settle` and `timeline.N` are left to `FigureChecks`."""
+        """Returns whether this class decides the entry.
+
+        A store's figures over `warmUp`, `settle` and `timeline.N` are left to `FigureChecks`.
+        """
         name = check_of(entry)
         return name in STEADY and bool(
             name in ("p99", "availability", RECOVERED)
@@ -88,13 +91,14 @@ class SteadyState:
         )
 
     def tally(self, period: str) -> Tally:
-        """Raises Unmeasurable."""
+        """Returns the counts and latencies of the named period. Raises Unmeasurable."""
         if period not in self._tallies:
-            found = self.timeline.period(period)
-            self._tallies[period] = Tally(found, self.requests.of(found))
+            resolved = self.timeline.period(period)
+            self._tallies[period] = Tally(resolved, self.requests.of(resolved))
         return self._tallies[period]
 
     def check(self, entry: ExpectEntry) -> CheckRecord:
+        """Decides an entry of `expect`. The result is unknown if the run lacks the data for it."""
         figure, during, endpoint = check_of(entry), entry.during, entry.endpoint or ""
         name = f"{figure} of {printable(endpoint)}" if endpoint else figure
         name += f" during {during}" if during else ""
@@ -114,7 +118,7 @@ class SteadyState:
 
     @cached_property
     def baseline(self) -> Baseline:
-        """Raises Unmeasurable."""
+        """The service's normal behaviour before the first fault. Raises Unmeasurable."""
         before = self.tally("before")
         if before.failed > UNHEALTHY * before.total:
             if self._tally_unstarved(before.period).failed <= UNHEALTHY * before.total:
@@ -124,16 +128,18 @@ class SteadyState:
             raise Unmeasurable(too_few(before.total, FEWEST, "before"))
         shaped = self._record.load_shaped or self._record.scenario_spec.load.shape
         changed = any(
-            each.what in ("users", "rate") and each.time_ns > self.timeline.start_ns for each in self._changes
+            change.what in ("users", "rate") and change.time_ns > self.timeline.start_ns
+            for change in self._changes
         )
         return Baseline.of(before, constant_load=not (shaped or changed or self._load_dwindled))
 
     @cached_property
     def recoveries(self) -> list[Recovery]:
-        """One for each heal that left no fault active. Raises Unmeasurable."""
+        """The recovery after each heal that left no fault active. Raises Unmeasurable."""
+        # Both calls raise if the run lacks that period.
         self.timeline.period("fault")
         self.timeline.period("settle")
-        return [self._recovery(rest) for rest in self.timeline.rests()]
+        return [self._recovery(period) for period in self.timeline.rests()]
 
     def _recovery(self, rest: Period) -> Recovery:
         return recovery(self.requests, rest, self.baseline)
@@ -149,6 +155,7 @@ class SteadyState:
         return UnstarvedRequests(self._run, self._endpoint, self.starvation, self._usual_ns)
 
     def _tally_unstarved(self, period: Period) -> Tally:
+        """Tallies a period as it would have been at best on a machine that was not busy."""
         gaps = Tally(period, self.requests.of(period)).gaps()
         delay_ns = sum(self.starvation.delay_ns(gap, self._usual_ns) for gap in gaps)
         lost_ns = min(delay_ns, sum(map(self.starvation.lost_ns, period.windows)))
@@ -160,11 +167,11 @@ class SteadyState:
 
     @property
     def _already(self) -> str:
-        """The words for a system that failed requests before the fault."""
+        """The clause that says that the system failed requests before the fault."""
         return "the service was already unhealthy before the fault"
 
     def _unhealthy(self, figures: str, _limit_ns: float | None = None) -> str:
-        """The words for figures that were bad before the fault. `_limit_ns` is the bound of a latency."""
+        """Describes figures that were already bad before the fault. `_limit_ns` is the bound of a latency."""
         return f"{self._already}: {figures}"
 
     @property
@@ -173,61 +180,64 @@ class SteadyState:
         return False
 
     def _of_endpoint(self, endpoint: str) -> "SteadyState":
-        """Raises Unmeasurable if nobody asked for it, as when its name is misspelt."""
+        """Returns the state of one endpoint. Raises Unmeasurable if it got no request, as after a typo."""
         if endpoint not in self._of_endpoints:
             state = type(self)(self._run, self.timeline.faults, self._changes, endpoint)
             if self._run.operations and not state.requests.exist():
-                asked = [name for name, _ in self.tally("before").sent.most_common(MAX_ROWS)]
-                others = f"; the load asked for {names(asked)}" if asked else ""
+                requested = [name for name, _ in self.tally("before").sent.most_common(MAX_ROWS)]
+                others = f"; the load asked for {names(requested)}" if requested else ""
                 raise Unmeasurable(f"no request went to this endpoint{others}")
             self._of_endpoints[endpoint] = state
         return self._of_endpoints[endpoint]
 
     def _bounded(self, name: str, entry: ExpectEntry) -> CheckRecord:
+        """Checks a bound on a figure, and whether the machine or the baseline explains a violation."""
         during = entry.during or ""
         whole, bounds = self.tally(during), self._bounds(entry)
-        tally, found = self._compare(whole, bounds, during)
-        record = CheckRecord(name, found.result, tally.total, 0.0, found.message)
-        if found.result == "pass" and entry.relative_to and check_of(entry) in _OF_SPEED:
+        tally, finding = self._compare(whole, bounds, during)
+        record = CheckRecord(name, finding.result, tally.total, 0.0, finding.message)
+        if finding.result == "pass" and entry.relative_to and check_of(entry) in _OF_SPEED:
             # A slow service can look good beside a period in which the machine was slow.
             windows = self.tally(entry.relative_to).period.windows
             if self.starvation.disturbs(windows):
                 return self.starvation.excuse(record, windows, in_words(entry.relative_to))
-        if doubt := self._why_unproven(entry, bounds, tally.period, found):
-            return replace(record, result="unknown", message=f"{found.message}; but {doubt}")
-        if found.result == "fail":
+        if reason := self._why_unproven(entry, bounds, tally.period, finding):
+            return replace(record, result="unknown", message=f"{finding.message}; but {reason}")
+        if finding.result == "fail":
             if self._is_broken_by_machine(entry, whole.period, during):
                 record = self.starvation.excuse(record, tally.period.windows, in_words(during))
             elif (earlier := self._broken_before(entry)) is not None:
                 result: Literal["fail", "unknown"] = "fail" if during in _BEFORE else "unknown"
-                found, tally, during = earlier, self.tally("before"), "before"
-                record = CheckRecord(name, result, tally.total, 0.0, found.message)
-            evidence = evidence_of(self.requests.of(tally.period), found.offends, self.timeline.faults)
+                finding, tally, during = earlier, self.tally("before"), "before"
+                record = CheckRecord(name, result, tally.total, 0.0, finding.message)
+            evidence = evidence_of(self.requests.of(tally.period), finding.offends, self.timeline.faults)
             record = replace(record, evidence=evidence)
-        return self._stated(record, check_of(entry), during, tally, found)
+        return self._stated(record, check_of(entry), during, tally, finding)
 
     def _stated(
         self, record: CheckRecord, figure: str, during: str, tally: Tally, found: Finding
     ) -> CheckRecord:
-        """Adds the measured value, as damage or as what held."""
+        """Returns the record with the measured value added, as its damage or as its `held` clause."""
         value, start_ns = measure(figure, tally)[0], tally.period.windows[0].start_ns
         if value is None:
             return record
-        onsets_ns = []
+        onsets_ns: list[int] = []
         if record.result == "fail":
             offending = filter(found.offends, self.requests.of(tally.period))
-            onsets_ns = [max(start_ns, each.operation.start) for each in offending] or [start_ns]
-        but = "users went without a good answer for longer than the bound allows" if found.is_hidden else ""
-        stated = Stated(
+            onsets_ns = [max(start_ns, request.operation.start) for request in offending] or [start_ns]
+        caveat = (
+            "users went without a good answer for longer than the bound allows" if found.is_hidden else ""
+        )
+        figure_value = Stated(
             self._record, figure, during, value, printable(self._endpoint), tally is self.tally(during)
         )
-        return stated.added_to(record, onsets_ns, but)
+        return figure_value.added_to(record, onsets_ns, caveat)
 
     def _compare(self, tally: Tally, bounds: Bounds, during: str) -> tuple[Tally, Finding]:
         """Returns the requests that decide a bound, and how they compare with it."""
         return tally, bounds.compare(tally, during)
 
-    def _why_unproven(self, _entry: ExpectEntry, _bounds: Bounds, _period: Period, _found: Finding) -> str:
+    def _why_unproven(self, _entry: ExpectEntry, _bounds: Bounds, _period: Period, _finding: Finding) -> str:
         """Returns why the load leaves a finding unproven; empty if it does not."""
         return ""
 
@@ -240,25 +250,37 @@ class SteadyState:
         if not any(map(self.starvation.lost_ns, period.windows)):
             return False
         bounds = self._bounds(entry, self._unstarved)
-        parts = {period, *(period._replace(windows=(window,)) for window in period.windows if self.OF_USERS)}
-        return all(bounds.compare(self._tally_unstarved(part), during).result != "fail" for part in parts)
+        periods = {
+            period,
+            *(period._replace(windows=(window,)) for window in period.windows if self.OF_USERS),
+        }
+        return all(
+            bounds.compare(self._tally_unstarved(candidate), during).result != "fail" for candidate in periods
+        )
 
     def _broken_before(self, entry: ExpectEntry) -> Finding | None:
-        """A fault is not to blame for a bound that the service did not keep without it."""
+        """Returns the failing result if the bound was already broken before the fault, and None otherwise.
+
+        A fault is not to blame for a bound that the service did not keep without it.
+        """
         figure = check_of(entry)
         healthy = STEADY[figure].by.healthy
         if entry.relative_to or not entry.bound(healthy) or not self._record.faults:
             return None
         entry = entry.with_only(healthy)
         try:
-            found = self._bounds(entry).compare(self.tally("before"), "before")
+            finding = self._bounds(entry).compare(self.tally("before"), "before")
         except Unmeasurable:
             return None
-        if found.result != "fail" or self._is_broken_by_machine(entry, self.tally("before").period, "before"):
+        if finding.result != "fail" or self._is_broken_by_machine(
+            entry, self.tally("before").period, "before"
+        ):
             return None
-        if figure == "throughput":  # A closed loop may simply ask for less.
-            return found._replace(message=f"the bound was not met before the fault either: {found.message}")
-        return found._replace(message=self._unhealthy(found.message, found.limit_ns))
+        if figure == "throughput":  # A closed loop may simply send less.
+            return finding._replace(
+                message=f"the bound was not met before the fault either: {finding.message}"
+            )
+        return finding._replace(message=self._unhealthy(finding.message, finding.limit_ns))
 
     def _bounds(self, entry: ExpectEntry, requests: Requests | None = None) -> Bounds:
         unit, before = self._unit(check_of(entry), entry.relative_to), None
@@ -267,7 +289,7 @@ class SteadyState:
         return Bounds(entry, unit, requests or self.requests, before, of_users=self.OF_USERS)
 
     def _unit(self, figure: str, baseline: str | None) -> float:
-        """What the bounds are multiples of."""
+        """Returns the figure of the `baseline` period, of which relative bounds are multiples, or else 1."""
         if baseline is None:
             return 1.0
         tally = self.tally(baseline)
@@ -279,9 +301,10 @@ class SteadyState:
         return unit
 
     def _recovered(self, name: str, entry: ExpectEntry) -> CheckRecord:
+        """Checks that the service was back to normal within the entry's `atMost`. Raises Unmeasurable."""
         limit = Duration(entry.at_most or "")
         limit_ns, expected = limit.ms * NS_PER_MS, f"at most {limit.seconds:g} s expected"
-        worst, last = max(self.recoveries, key=lambda found: found.after_ns), self.recoveries[-1]
+        worst, last = max(self.recoveries, key=lambda candidate: candidate.after_ns), self.recoveries[-1]
         if worst.after_ns > limit_ns:
             return self._not_recovered(name, expected, worst, limit_ns)
         if last.symptom and not last.lasted:
@@ -293,12 +316,14 @@ class SteadyState:
                 f"the service was well for the last {held} and {counted(last.requests_since, 'request')}; "
                 f"{duration(SHORTEST_HOLD_NS)} and {FEWEST} are needed: use a longer settle, or more users"
             )
-        if cut_short := [each for each in self.recoveries if each.symptom and not each.lasted]:
+        if cut_short := [
+            candidate for candidate in self.recoveries if candidate.symptom and not candidate.lasted
+        ]:
             what = describe_recovery(cut_short[0])
             raise Unmeasurable(f"{what}, and then the next fault began: leave more time between the faults")
         # Until the time for recovering is over, users may still wait.
-        rest = last.period.windows[0]
-        due = Window(min(rest.start_ns + round(limit_ns), rest.end_ns - SHORTEST_HOLD_NS), rest.end_ns)
+        window = last.period.windows[0]
+        due = Window(min(window.start_ns + round(limit_ns), window.end_ns - SHORTEST_HOLD_NS), window.end_ns)
         if idle := self._idle(last.period._replace(windows=(due,)), IDLE_AFTER):
             raise Unmeasurable(f"after the fault, {idle}")
         before = self.tally("before")
@@ -307,41 +332,49 @@ class SteadyState:
             strict = Baseline.of(before, constant_load=False, percentile=UNDISTURBED_PERCENTILE)
             if not self._recovers_within(limit_ns, strict):
                 raise _Starved(f"the service's usual latency is not known, because {self._starved_before}")
-        shown = worst if worst.lasted else last
+        reported = worst if worst.lasted else last
         return CheckRecord(
-            name, "pass", 0, 0.0, f"{describe_recovery(shown)}; {expected}", held=_recovery_time(shown)
+            name, "pass", 0, 0.0, f"{describe_recovery(reported)}; {expected}", held=_recovery_time(reported)
         )
 
     def _not_recovered(self, name: str, expected: str, worst: Recovery, limit_ns: float) -> CheckRecord:
+        """Returns a failure for a late recovery, or `unknown` if something else may explain it."""
         message = f"{describe_recovery(worst)}; {expected}"
         due_ns, baseline = worst.period.windows[0].start_ns + limit_ns, self.baseline
-        late = (each for each in requests_after(self.requests, worst.period) if each.end_ns > due_ns)
-        evidence = evidence_of(late, lambda each: each.failed or baseline.is_slow(each), self.timeline.faults)
+        late = (request for request in requests_after(self.requests, worst.period) if request.end_ns > due_ns)
+        evidence = evidence_of(
+            late, lambda request: request.failed or baseline.is_slow(request), self.timeline.faults
+        )
         if self._recovers_within(limit_ns, baseline):
             return undecided_recovery(name, worst, expected)
         if self._recovers_within(limit_ns, baseline._replace(spares_newcomers=True)):
             excuse = "the slow ones went to endpoints that nobody asked for before the fault"
             return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {excuse}", evidence)
-        # The trouble stems from the fault whose end began this rest.
+        # The damage stems from the fault whose end began this period.
         onset_ns = worst.period.windows[0].start_ns - 1
         damage = Damage(worst.after_ns / NS_PER_MS, "ms", _recovery_time(worst), (onset_ns,))
         record = CheckRecord(name, "fail", 0, 0.0, message, evidence, damage=damage)
-        rests = self.timeline.rests()
-        if self.starvation.occurred and max(map(self._recover_unstarved_ns, rests)) <= limit_ns:
+        periods = self.timeline.rests()
+        if self.starvation.occurred and max(map(self._recover_unstarved_ns, periods)) <= limit_ns:
             return self.starvation.excuse(record, worst.period.windows, in_words("after"))
         return record
 
     def _recovers_within(self, limit_ns: float, baseline: Baseline) -> bool:
-        rests = self.timeline.rests()
-        return all(recovery(self.requests, rest, baseline).after_ns <= limit_ns for rest in rests)
+        periods = self.timeline.rests()
+        return all(recovery(self.requests, period, baseline).after_ns <= limit_ns for period in periods)
 
     def _recover_unstarved_ns(self, rest: Period) -> int:
         """Returns the shortest time in which the service may have recovered without starvation."""
-        found, healed_ns = recovery(self._unstarved, rest, self.baseline), rest.windows[0].start_ns
-        trouble = Window(healed_ns, healed_ns + found.after_ns)
-        killed = {pod for fault in self._record.faults if fault.action == "kill" for pod in fault.onsets}
-        start_ns = self.starvation.pod_delay_ns(killed, trouble, assume_cpu_bound=found.lasted)
-        return found.after_ns - start_ns - (self.starvation.delay_ns(trouble) if found.lasted else 0)
+        unstarved, healed_ns = recovery(self._unstarved, rest, self.baseline), rest.windows[0].start_ns
+        recovering = Window(healed_ns, healed_ns + unstarved.after_ns)
+        killed: set[str] = set()
+        for fault in self._record.faults:
+            if fault.action == "kill":
+                killed.update(fault.onsets)
+        start_ns = self.starvation.pod_delay_ns(killed, recovering, assume_cpu_bound=unstarved.lasted)
+        return (
+            unstarved.after_ns - start_ns - (self.starvation.delay_ns(recovering) if unstarved.lasted else 0)
+        )
 
 
 def undecided_recovery(name: str, found: Recovery, expected: str) -> CheckRecord:
@@ -352,7 +385,7 @@ def undecided_recovery(name: str, found: Recovery, expected: str) -> CheckRecord
 
 
 def describe_recovery(found: Recovery) -> str:
-    """A clause about the time after a heal, with what was wrong in it."""
+    """Describes the time after a heal in a clause, with what was wrong in it."""
     if not found.symptom:
         return _recovery_time(found)
     return f"{_recovery_time(found)}{'; until then' if found.lasted else ':'} {found.symptom}"

@@ -19,14 +19,17 @@ class Level(NamedTuple):
 
 
 class Endpoints:
-    """Runs of earlier releases and simulated ones have no record, and then nothing is known."""
+    """The ready endpoints of the load's Service over time.
+
+    Simulations and runs of earlier releases have no record, and then nothing is known.
+    """
 
     def __init__(self, record: RunRecord) -> None:
         self.service = record.endpoints.service if record.endpoints else ""
         self.levels: list[Level] = []
-        """In order. Where there is a gap, the endpoints are not known."""
+        """The counts in order of time. In a gap between them, the endpoints are not known."""
         self.pods: set[str] = set()
-        """All that were ready endpoints at some time."""
+        """All pods that were ready endpoints at some time."""
         self.departures: list[tuple[str, int]] = []
         """Each pod that stopped being a ready endpoint, and when."""
         if record.endpoints is not None and record.load_started_at is not None:
@@ -49,16 +52,18 @@ class Endpoints:
                     yield level._replace(window=Window(start_ns, start_ns + length_ns))
 
     def fewest(self, windows: Sequence[Window]) -> int | None:
-        """The fewest that were ready in these windows; None if nothing is known of them."""
+        """Returns the lowest number of ready endpoints in these windows, or None if nothing is known."""
         return min((level.ready for level in self.within(windows)), default=None)
 
     def below_ns(self, count: float, windows: Sequence[Window]) -> int:
-        """For how long fewer than `count` were ready."""
+        """Returns for how long fewer than `count` endpoints were ready in these windows."""
         return sum(level.window.length_ns for level in self.within(windows) if level.ready < count)
 
     def closed_ns(self, windows: Sequence[Window]) -> int:
-        """For how long a new connection had no pod to go to."""
-        return sum(each.window.length_ns for each in self.within(windows) if not each.ready + each.draining)
+        """Returns for how long a new connection had no pod to go to in these windows."""
+        return sum(
+            level.window.length_ns for level in self.within(windows) if not level.ready + level.draining
+        )
 
     def unknown_ns(self, windows: Sequence[Window]) -> int:
         known_ns = sum(level.window.length_ns for level in self.within(windows))

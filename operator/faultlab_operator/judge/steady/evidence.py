@@ -19,7 +19,7 @@ SLOW: Final = "slow"
 def evidence_of(
     requests: Iterable[Request], offends: Callable[[Request], bool], faults: Sequence[FaultWindow]
 ) -> dict[str, Any] | None:
-    """The first requests that offend, and all of them counted by endpoint; None if none does."""
+    """Returns the first offending requests and their counts by endpoint, or None if there are none."""
     sent: Counter[str] = Counter()
     problems: defaultdict[str, Counter[str]] = defaultdict(Counter)
     spans: dict[str, tuple[int, int]] = {}
@@ -40,15 +40,17 @@ def evidence_of(
     endpoints = [
         {
             "endpoint": endpoint,
-            "count": found.total(),
+            "count": counts.total(),
             "of": sent[endpoint],
             "fromNs": spans[endpoint][0],
             "toNs": spans[endpoint][1],
-            "problems": dict(found.most_common()),
+            "problems": dict(counts.most_common()),
         }
-        for endpoint, found in sorted(problems.items(), key=lambda item: -item[1].total())
+        for endpoint, counts in sorted(
+            problems.items(), key=lambda endpoint_and_counts: -endpoint_and_counts[1].total()
+        )
     ]
-    count = sum(found.total() for found in problems.values())
+    count = sum(counts.total() for counts in problems.values())
     return {"count": count, "endpoints": endpoints, "requests": first}
 
 
@@ -72,39 +74,41 @@ def _described(request: Request, faults: Sequence[FaultWindow]) -> dict[str, Any
 
 
 def evidence_tables(evidence: Any, most: int = MAX_REQUESTS) -> tuple[TableRecord, ...]:
-    """The tables of `evidence_of`, with at most so many requests; none for evidence of another kind."""
+    """Returns the tables for the result of `collect_evidence`, or none for evidence of another kind."""
     if not isinstance(evidence, Mapping) or "requests" not in evidence:
         return ()
-    endpoints, shown, count = evidence["endpoints"], evidence["requests"][:most], evidence["count"]
+    endpoints, requests, count = evidence["endpoints"], evidence["requests"][:most], evidence["count"]
     by_endpoint = TableRecord(
         "By endpoint" + (f", the worst {MAX_ROWS} of {len(endpoints)}" if len(endpoints) > MAX_ROWS else ""),
         ("endpoint", "requests", "when", "what happened"),
         tuple(
             (
-                each["endpoint"],
-                f"{each['count']:,} of {each['of']:,}",
-                f"{each['fromNs'] / NS_PER_S:.1f} to {each['toNs'] / NS_PER_S:.1f} s",
-                describe_problems(each["problems"]),
+                endpoint["endpoint"],
+                f"{endpoint['count']:,} of {endpoint['of']:,}",
+                f"{endpoint['fromNs'] / NS_PER_S:.1f} to {endpoint['toNs'] / NS_PER_S:.1f} s",
+                describe_problems(endpoint["problems"]),
             )
-            for each in endpoints[:MAX_ROWS]
+            for endpoint in endpoints[:MAX_ROWS]
         ),
     )
     rows = tuple(
         (
-            f"{each['startNs'] / NS_PER_S:.3f} s",
-            each["endpoint"] + (f" at {each['member']}" if each["member"] else ""),
-            duration(each["latencyNs"]),
-            what_happened(each),
-            ", ".join(each["faults"]) or (f"after {each['after']}" if each["after"] else "none yet"),
+            f"{request['startNs'] / NS_PER_S:.3f} s",
+            request["endpoint"] + (f" at {request['member']}" if request["member"] else ""),
+            duration(request["latencyNs"]),
+            what_happened(request),
+            ", ".join(request["faults"]) or (f"after {request['after']}" if request["after"] else "none yet"),
         )
-        for each in shown
+        for request in requests
     )
-    title = "The requests" if len(shown) == count else f"The first {len(shown)} of these {count:,} requests"
+    title = (
+        "The requests" if len(requests) == count else f"The first {len(requests)} of these {count:,} requests"
+    )
     return by_endpoint, TableRecord(title, ("began", "request", "waited", "what happened", "fault"), rows)
 
 
 def what_happened(request: Mapping[str, Any]) -> str:
-    """One entry of the evidence's `requests`, with the client's own words where they add something."""
+    """Describes one of the evidence's `requests`, with the client's own error text if that adds something."""
     problem, error = str(request["problem"]), request["error"] or ""
     if problem.startswith("status"):
         return problem
@@ -130,9 +134,9 @@ class Failures:
 
     def describe(self) -> str:
         """Names every kind: `rejected (the cart is empty) (2), status 503 (1)`."""
-        counts = {}
+        counts: dict[str, int] = {}
         for problem, request in self._latest.items():
-            # In a list, the ", then status 200" of a late answer would read like another kind.
+            # In a list, the ", then status 200" of a late response would read like another kind.
             is_brief = request.hung and len(self._latest) > 1
             label = problem if is_brief else what_happened(_described(request, ()))
             counts[label] = self._counts[problem]
@@ -140,8 +144,10 @@ class Failures:
 
 
 def describe_problems(problems: Mapping[str, int]) -> str:
-    """`status 503 (30), connection error (2)`, or the only one without its count."""
+    """Returns text such as `status 503 (30), connection error (2)`. A single problem has no count."""
     if len(problems) == 1:
         return next(iter(problems))
-    ranked = sorted(problems.items(), key=lambda item: (-item[1], item[0]))
+    ranked = sorted(
+        problems.items(), key=lambda problem_and_count: (-problem_and_count[1], problem_and_count[0])
+    )
     return ", ".join(f"{problem} ({count:,})" for problem, count in ranked)

@@ -40,14 +40,16 @@ _PROBLEMS: Final = {
     "unresolved": ("name not found", "connection"),
     "unanswered": ("no answer", "timeout"),
 }
-"""For each outcome: its words, and the kind of failure that a request would have had."""
+"""Maps each outcome to its description, and to the kind of failure that a request would have had."""
 _LABELS: Final = {"before": "before", "fault": "during", "after": "after"}
 
 
 class Attempt(NamedTuple):
+    """One attempt of the probe to open a connection to the Service."""
+
     time_ns: int
     problem: str
-    """In a few words; empty if the connection opened in time."""
+    """What went wrong, in a few words. Empty if the connection opened in time."""
     counts: bool
     """Whether the problem is held against the service."""
 
@@ -63,23 +65,31 @@ class NewConnections:
         self._kinds = self._spec.failures or KINDS
         self._timeout_ms = recorded_timeouts(self._spec).request_ms
         self._leaving = list(_leaving(run.record, self.endpoints))
-        self._attempts = [each for alike in self._report.attempts for each in self._classified(alike)]
+        self._attempts: list[Attempt] = []
+        for batch in self._report.attempts:
+            self._attempts.extend(self._classified(batch))
 
     def within(self, windows: Sequence[Window]) -> list[Attempt]:
-        return [each for window in windows for each in _during(window, self._attempts)]
+        attempts: list[Attempt] = []
+        for window in windows:
+            attempts += _during(window, self._attempts)
+        return attempts
 
     def failed_share(self, windows: Sequence[Window]) -> float:
-        """Of new connections. Without the probe, it is the share of the time in which no pod took any."""
+        """Returns the share of new connections that failed.
+
+        Without the probe, returns the share of the time in which no pod accepted any.
+        """
         if attempts := self.within(windows):
-            return sum(each.counts for each in attempts) / len(attempts)
+            return sum(attempt.counts for attempt in attempts) / len(attempts)
         if "connection" not in self._kinds:
             return 0.0
         return self.endpoints.closed_ns(windows) / sum(window.length_ns for window in windows)
 
     def hidden_outage(self, tally: Tally, tolerated: float) -> str:
-        """A clause about new connections that failed more than a bound tolerates; empty if they did not.
+        """Describes new connections that failed more often than `tolerated`, or returns an empty string.
 
-        Like a bound on requests, it holds for the whole period and for each fault by itself.
+        Like a bound on requests, the limit applies to the whole period and to each fault by itself.
         """
         whole = tally.period.windows
         for windows in (whole, *([window] for window in whole)):
@@ -88,18 +98,20 @@ class NewConnections:
         return ""
 
     def figures(self, timeline: Timeline, *, has_faults: bool) -> tuple[ConnectionFigures, ...]:
-        """For the periods of which anything is known."""
-        found = []
+        """Returns the figures of each period about which anything is known."""
+        by_period: list[ConnectionFigures] = []
         for name in PERIODS if has_faults else PERIODS[:1]:
             with suppress(Unmeasurable):
                 windows = timeline.period(name).windows
                 attempts, fewest = self.within(windows), self.endpoints.fewest(windows)
                 if attempts or fewest is not None:
-                    failed = sum(each.counts for each in attempts)
-                    excused = sum(bool(each.problem) for each in attempts) - failed
+                    failed = sum(attempt.counts for attempt in attempts)
+                    excused = sum(bool(attempt.problem) for attempt in attempts) - failed
                     closed_s = self.endpoints.below_ns(1, windows) / NS_PER_S
-                    found.append(ConnectionFigures(name, len(attempts), failed, excused, fewest, closed_s))
-        return tuple(found)
+                    by_period.append(
+                        ConnectionFigures(name, len(attempts), failed, excused, fewest, closed_s)
+                    )
+        return tuple(by_period)
 
     def _classified(self, alike: Attempts) -> Iterator[Attempt]:
         # An attempt that was cut short by the end of the load may still have opened in time.
@@ -111,13 +123,16 @@ class NewConnections:
             yield Attempt(time_ns, problem, kind in self._kinds and not self._is_excused(time_ns))
 
     def _is_excused(self, time_ns: int) -> bool:
-        """No service can help the connections that Kubernetes sends to a dead pod while others are ready."""
+        """Returns whether Kubernetes may have sent the connection to a dead pod while others were ready.
+
+        No service can prevent that.
+        """
         if not any(window.holds(time_ns) for window in self._leaving):
             return False
         return self.endpoints.fewest([Window(time_ns, time_ns + NS_PER_MS)]) != 0
 
     def _load_was_new(self, tally: Tally, windows: Sequence[Window]) -> bool:
-        """Whether each request opened a connection to the Service, so that they show how new users fare."""
+        """Returns whether each request opened its own connection, as a new user does."""
         if self._old_connections is None:
             return False
         for window in windows:
@@ -130,35 +145,38 @@ class NewConnections:
         return True
 
     def _describe(self, windows: Sequence[Window]) -> str:
-        clauses, attempts = [], self.within(windows)
+        clauses: list[str] = []
+        attempts = self.within(windows)
         if closed_ns := self.endpoints.below_ns(1, windows):
             length = f"{duration(closed_ns)} of {duration(sum(window.length_ns for window in windows))}"
             clauses.append(f"the Service {self.endpoints.service} had no ready endpoint for {length}")
-        if problems := Counter(each.problem for each in attempts if each.counts):
-            failed, how = problems.total(), ", ".join(problem for problem, _ in problems.most_common())
+        if problems := Counter(attempt.problem for attempt in attempts if attempt.counts):
+            failed, kinds = problems.total(), ", ".join(problem for problem, _ in problems.most_common())
             tried, share = counted(len(attempts), "new connection"), percent(failed / len(attempts))
-            clauses.append(f"{failed:,} of {tried} failed ({share}: {how})")
+            clauses.append(f"{failed:,} of {tried} failed ({share}: {kinds})")
         return ", and ".join(clauses)
 
 
 def connection_tables(figures: Sequence[ConnectionFigures], *, has_faults: bool) -> tuple[TableRecord, ...]:
     heads = ("period", "new connections", "failed", "not counted", "fewest ready endpoints", "none ready for")
-    rows = tuple(
-        (
-            _LABELS[each.name] if has_faults else "whole run",
-            *(f"{count:,}" if each.attempts else "-" for count in (each.attempts, each.failed, each.excused)),
-            "-" if each.fewest_endpoints is None else f"{each.fewest_endpoints:,}",
-            duration(round(each.no_endpoint_seconds * NS_PER_S)) if each.no_endpoint_seconds else "-",
+    rows: list[tuple[str, ...]] = []
+    for period in figures:
+        counts = (period.attempts, period.failed, period.excused)
+        row = (
+            _LABELS[period.name] if has_faults else "whole run",
+            *(f"{count:,}" if period.attempts else "-" for count in counts),
+            "-" if period.fewest_endpoints is None else f"{period.fewest_endpoints:,}",
+            duration(round(period.no_endpoint_seconds * NS_PER_S)) if period.no_endpoint_seconds else "-",
         )
-        for each in figures
-    )
-    return (TableRecord("New connections by period", heads, rows),) if rows else ()
+        rows.append(row)
+    return (TableRecord("New connections by period", heads, tuple(rows)),) if rows else ()
 
 
 def _during(window: Window, attempts: Sequence[Attempt]) -> Sequence[Attempt]:
-    """`attempts` are in order."""
+    """Returns the attempts within the window. `attempts` must be ordered by time."""
     first, last = (
-        bisect_left(attempts, ns, key=lambda each: each.time_ns) for ns in (window.start_ns, window.end_ns)
+        bisect_left(attempts, ns, key=lambda attempt: attempt.time_ns)
+        for ns in (window.start_ns, window.end_ns)
     )
     return attempts[first:last]
 
@@ -175,18 +193,22 @@ def _leaving(record: RunRecord, endpoints: Endpoints) -> Iterator[Window]:
 
 
 def _killed(record: RunRecord) -> Iterator[tuple[Mapping[str, int], int]]:
-    """For each fault: when it first hit each pod that it ends, and until when their leaving is its doing."""
+    """Yields a pair for each fault that kills or removes pods.
+
+    The first element says when the fault first hit each pod. The second is the time until which a pod's
+    departure from the Service is attributed to the fault.
+    """
     for fault in record.faults if record.load_started_at else ():
         if fault.onset is None:
             continue
         if fault.replacement is not None:
-            moments = {pod.name: pod.removed_at for pod in fault.replacement.removed}
+            wall_times = {pod.name: pod.removed_at for pod in fault.replacement.removed}
         elif fault.action == "kill":
-            moments = {pod: fault.onsets.get(pod, fault.onset) for pod in fault.pods or fault.onsets}
+            wall_times = {pod: fault.onsets.get(pod, fault.onset) for pod in fault.pods or fault.onsets}
         else:
             continue
         until_ns = history_ns(record, fault.healed_at or fault.onset) + NOTICE_NS
-        yield {pod: history_ns(record, moment) for pod, moment in moments.items()}, until_ns
+        yield {pod: history_ns(record, wall_time) for pod, wall_time in wall_times.items()}, until_ns
 
 
 def _report_in(run: RecordedRun) -> ConnectionsReport:

@@ -20,12 +20,17 @@ class Period(NamedTuple):
     """The stretches of a run over which a figure is measured."""
 
     windows: tuple[Window, ...]
-    """In order, and without overlap."""
+    """The windows, in order and without overlap."""
     cutoff_ns: int
-    """What becomes of a request after this moment is not the period's doing: the next fault began, or the
-    load ended."""
+    """The time at which the next fault began or the load ended.
+
+    Later outcomes do not count for the period.
+    """
     is_fault: bool = False
-    """A fault answers for all requests that it finds open; other periods only for those that hang in them."""
+    """Whether the period is that of a fault.
+
+    A fault's period includes all requests that were open at its start. Others include only those that hang.
+    """
 
     @property
     def length_ns(self) -> int:
@@ -41,21 +46,23 @@ class Timeline:
         self._record = record = run.record
         self.faults = faults
         self.start_ns = self.end_ns = 0
-        """The judged part of the load: without its start-up and the final read."""
+        """The limits of the judged part of the load, which excludes its start-up and the final read."""
         self.onset_ns = 0
         """The start of the first fault; without faults, the end."""
         if not run.operations or record.load_started_at is None or not record.history_complete:
             return
         ends = [change.time_ns for change in changes if change.what == "ended"]
-        ends += [history_ns(record, each.started_at) for each in record.phases if each.name == "FinalRead"]
+        ends += [history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"]
         self.end_ns = min(ends, default=run.operations[-1].start)
         onsets = (history_ns(record, fault.onset) for fault in record.faults if fault.onset)
         self.onset_ns = min([self.end_ns, *onsets])
-        lowered = (each.time_ns for each in changes if each.by == "lab" and each.time_ns < self.onset_ns)
+        lowered = (
+            change.time_ns for change in changes if change.by == "lab" and change.time_ns < self.onset_ns
+        )
         self.start_ns = _next_tenth(max([run.operations[0].start, *lowered]) + START_UP_NS)
 
     def period(self, name: str) -> Period:
-        """Raises Unmeasurable if the run has no such period, or one that is too short."""
+        """Returns the named period. Raises Unmeasurable if the run has none, or one that is too short."""
         if not self.end_ns:
             raise Unmeasurable("there is no complete history")
         period = self._period(name)
@@ -66,13 +73,13 @@ class Timeline:
         return period
 
     def whole(self) -> Period:
-        """All of the load that is judged. Raises Unmeasurable."""
+        """Returns all of the load that is judged as one period. Raises Unmeasurable."""
         if not self.end_ns:
             raise Unmeasurable("there is no complete history")
         return Period((Window(self.start_ns, self.end_ns),), self.end_ns)
 
     def under(self, windows: Iterable[Window]) -> Period:
-        """The time in which at least one of these faults was active and the load ran."""
+        """Returns the period in which at least one of these faults was active and the load ran."""
         merged: list[Window] = []
         for window in windows:
             start_ns, end_ns = window.start_ns, min(window.end_ns, self.end_ns)
@@ -83,17 +90,17 @@ class Timeline:
         return Period(tuple(merged), self.end_ns, is_fault=True)
 
     def rests(self) -> list[Period]:
-        """From each heal that leaves no fault active until the next fault, or the end of the load."""
+        """Returns a period from each heal that leaves no fault active to the next fault or the load's end."""
         broken = self._period("fault").windows
         ends = [*(window.start_ns for window in broken[1:]), self.end_ns]
-        return [Period((Window(each.end_ns, end),), end) for each, end in zip(broken, ends, strict=False)]
+        return [Period((Window(fault.end_ns, end),), end) for fault, end in zip(broken, ends, strict=False)]
 
     def _period(self, name: str) -> Period:
         if name == "fault":
             return self.under(fault.window for fault in self.faults)
         if name in ("before", "warmUp"):
             phases = self._record.phases if name == "warmUp" else ()
-            ends = [history_ns(self._record, each.started_at) for each in phases if each.name == "Fault"]
+            ends = [history_ns(self._record, phase.started_at) for phase in phases if phase.name == "Fault"]
             return Period((Window(self.start_ns, min([self.onset_ns, *ends])),), self.onset_ns)
         if name in ("after", "settle"):
             allowed_s = recovery_allowance_s(self._record.scenario_spec.expect) if name == "after" else 0
@@ -103,26 +110,31 @@ class Timeline:
             start_ns = _next_tenth(start_ns + round((allowed_s or 0) * NS_PER_S))
             return Period((Window(start_ns, self.end_ns),), self.end_ns)
         suffix = fault_suffix(name)
-        return self.under(self._until_next(each.window) for each in self.faults if each.name.endswith(suffix))
+        return self.under(
+            self._until_next(fault.window) for fault in self.faults if fault.name.endswith(suffix)
+        )
 
     def _healed_ns(self) -> int | None:
-        """The last heal; in a run of changes alone, the moment at which the last was complete."""
-        settled = (each.started_at for each in self._record.phases if each.name == "Settle")
-        otherwise = next((history_ns(self._record, moment) for moment in settled), None)
+        """Returns the time of the last heal.
+
+        In a run with only changes, returns when the last was complete.
+        """
+        settled = (phase.started_at for phase in self._record.phases if phase.name == "Settle")
+        otherwise = next((history_ns(self._record, started_at) for started_at in settled), None)
         return max((fault.window.end_ns for fault in self.faults), default=otherwise)
 
     def _until_next(self, window: Window) -> Window:
-        later = (each.window.start_ns for each in self.faults)
+        later = (fault.window.start_ns for fault in self.faults)
         ends = (start for start in later if start > window.start_ns + SHORTEST_NS)
         return Window(window.start_ns, min([window.end_ns, *ends]))
 
 
 def in_words(period: str) -> str:
-    """`during the fault`."""
+    """Returns a phrase for a period's name, such as `during the fault`."""
     known = {"before": "before the fault", "fault": "during the fault", "after": "after the fault"}
     return known.get(period, f"during {period}")
 
 
 def _next_tenth(time_ns: int) -> int:
-    """Rounds up to a tenth of a second, so that a sentence can give the moment exactly."""
+    """Rounds up to a tenth of a second, so that a sentence can give the time exactly."""
     return -(-time_ns // _TENTH_NS) * _TENTH_NS

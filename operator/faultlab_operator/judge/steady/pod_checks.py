@@ -36,12 +36,12 @@ def check_pods(
     name, when = str(entry.check), in_words(entry.during) if entry.during else "under load"
     try:
         windows = timeline.period(entry.during).windows if entry.during else timeline.whole().windows
-        found = _DECIDERS[name](entry, record, windows, when)
-        if found.result == "fail":
+        check = _DECIDERS[name](entry, record, windows, when)
+        if check.result == "fail":
             unstarved = drop_starved_probes(record, starvation)
             if _DECIDERS[name](entry, unstarved, windows, when).result != "fail":
-                return starvation.excuse(found, windows, when)
-        if found.result == "fail" and record.faults and entry.during not in ("before", "warmUp"):
+                return starvation.excuse(check, windows, when)
+        if check.result == "fail" and record.faults and entry.during not in ("before", "warmUp"):
             # A fault is not to blame for a bound that the system did not keep without it.
             before = [Window(timeline.start_ns, timeline.onset_ns)]
             earlier = _DECIDERS[name](entry, record, before, in_words("before"))
@@ -49,22 +49,22 @@ def check_pods(
                 return CheckRecord(name, "unknown", 0, 0.0, f"{_UNHEALTHY}: {earlier.message}")
     except Unmeasurable as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
-    if found.result == "pass" and record.aborted:
-        return CheckRecord(name, "unknown", 0, 0.0, f"the run was aborted; until then {found.message}")
-    return found
+    if check.result == "pass" and record.aborted:
+        return CheckRecord(name, "unknown", 0, 0.0, f"the run was aborted; until then {check.message}")
+    return check
 
 
 def _ready_endpoints(
     entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], when: str
 ) -> CheckRecord:
-    endpoints, least = Endpoints(record), float(entry.at_least or 0)
+    endpoints, minimum = Endpoints(record), float(entry.at_least or 0)
     fewest, expected = endpoints.fewest(windows), f"at least {entry.at_least} expected"
     subject = f"the Service {endpoints.service} had"
-    if fewest is not None and fewest < least:
+    if fewest is not None and fewest < minimum:
         count = f"only {counted(fewest, 'ready endpoint')}" if fewest else "no ready endpoint"
         clause = f"{subject} {count} for {duration(endpoints.below_ns(fewest + 1, windows))} {when}"
-        drops_ns = [level.window.start_ns for level in endpoints.within(windows) if level.ready < least]
-        damage = Damage(least - fewest, "count", clause, onsets(drops_ns[:1]))
+        drops_ns = [level.window.start_ns for level in endpoints.within(windows) if level.ready < minimum]
+        damage = Damage(minimum - fewest, "count", clause, onsets(drops_ns[:1]))
         return CheckRecord(READY_ENDPOINTS, "fail", 0, 0.0, f"{clause}; {expected}", damage=damage)
     unknown_ns = endpoints.unknown_ns(windows)
     if fewest is None or unknown_ns > UNSEEN_NS:
@@ -79,16 +79,22 @@ def _restarts(entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], 
     if record.restarts is None or record.load_started_at is None:
         return CheckRecord(RESTARTS, "unknown", 0, 0.0, "the containers' restarts were not recorded")
     zero_ns, expected = wall_ns(record.load_started_at), f"at most {entry.at_most} expected"
-    found = [
-        each
-        for each in record.restarts.restarts
-        if any(window.holds(each.time_ns - zero_ns) for window in windows)
-        and not _was_kept_down(each, each.time_ns - zero_ns, record)
-    ]
-    clause = f"containers restarted {times(len(found))} {when}" if found else f"no container restarted {when}"
-    message = f"{clause}{_describe(found)}; {expected}"
-    if len(found) > float(entry.at_most or 0):
-        damage = Damage(len(found), "count", clause, onsets(each.time_ns - zero_ns for each in found))
+    restarts: list[Restart] = []
+    for restart in record.restarts.restarts:
+        time_ns = restart.time_ns - zero_ns
+        is_inside = any(window.holds(time_ns) for window in windows)
+        if is_inside and not _was_kept_down(restart, time_ns, record):
+            restarts.append(restart)
+    clause = (
+        f"containers restarted {times(len(restarts))} {when}"
+        if restarts
+        else f"no container restarted {when}"
+    )
+    message = f"{clause}{_describe(restarts)}; {expected}"
+    if len(restarts) > float(entry.at_most or 0):
+        damage = Damage(
+            len(restarts), "count", clause, onsets(restart.time_ns - zero_ns for restart in restarts)
+        )
         return CheckRecord(RESTARTS, "fail", 0, 0.0, message, damage=damage)
     if (unseen_ns := record.restarts.since_ns - zero_ns - windows[0].start_ns) > UNSEEN_NS:
         message = f"restarts were not recorded for the first {duration(unseen_ns)} {when}"
@@ -97,7 +103,10 @@ def _restarts(entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], 
 
 
 def _was_kept_down(restart: Restart, time_ns: int, record: RunRecord) -> bool:
-    """A kill holds the next container paused until the heal, and its liveness probe may then kill it too."""
+    """Returns whether a kill that kept the container down explains this restart.
+
+    Such a kill keeps the next container paused until the heal, and its liveness probe may then kill it too.
+    """
     for fault in record.faults:
         if fault.action != "kill" or not (fault.kept_down and fault.onset and fault.healed_at):
             continue
@@ -112,10 +121,10 @@ def _was_kept_down(restart: Restart, time_ns: int, record: RunRecord) -> bool:
 
 
 def _describe(restarts: Sequence[Restart]) -> str:
-    """`: app of web-0 (exit code 137)`; empty without any."""
-    counts = Counter((each.pod, each.container) for each in restarts)
-    latest = {(each.pod, each.container): each for each in restarts}
-    named = []
+    """Returns a suffix such as `: app of web-0 (exit code 137)`, or an empty string without restarts."""
+    counts = Counter((restart.pod, restart.container) for restart in restarts)
+    latest = {(restart.pod, restart.container): restart for restart in restarts}
+    named: list[str] = []
     for (pod, container), _ in counts.most_common(MOST_NAMED):
         named.append(f"{container} of {pod}{_how_it_ended(latest[pod, container])}")
     if len(counts) > MOST_NAMED:

@@ -1,7 +1,7 @@
-"""Finds the moment from which a service was as well as before the fault, and stayed so. Pure.
+"""Finds the time from which a service was as healthy as before the fault, and stayed so. Pure.
 
-The time after a heal is cut into seconds and searched from its end for the last one that was not normal.
-At tens of requests a second every figure is noisy, so each has a tolerance (docs/steady-state-rules.md).
+The time after a heal is cut into seconds and searched from its end for the last one that was not normal. At
+tens of requests a second every figure is noisy, so each has a tolerance (docs/steady-state-rules.md).
 """
 
 from collections.abc import Iterable, Sequence
@@ -20,7 +20,7 @@ from faultlab_operator.judge.steady.stalls import endpoint_stalls
 from faultlab_operator.judge.steady.tally import Tally
 
 SHORTEST_HOLD_NS: Final = 3 * NS_PER_S
-"""A service that was well for less than this at the end of the load is not known to stay so."""
+"""A service that was healthy for less than this at the end of the load is not known to stay so."""
 SLOWER_BY_NS: Final = 100 * NS_PER_MS
 SLOW_IN_A_SECOND: Final = 0.2
 SLOW_IN_THE_REST: Final = 0.1
@@ -29,19 +29,19 @@ _FAILED: Final = "requests failed or hung"
 
 
 class Baseline(NamedTuple):
-    """What is normal."""
+    """The normal behaviour of a service, measured before the fault."""
 
     error_rate: float
     slow_ns: int
     """A request that takes longer is slow."""
     per_second: float
-    """0 if the load itself varies, so that throughput cannot be compared."""
+    """The usual throughput. 0 if the load itself varies, so that throughput cannot be compared."""
     stretch_ns: int
     """The shortest time over which throughput is compared: users may pause for long."""
     tally: Tally
-    """The time before the fault."""
+    """The tally of the time before the fault."""
     spares_newcomers: bool = False
-    """Whether no request is slow that goes to a route for which nobody asked before the fault."""
+    """Whether requests to a route that got none before the fault never count as slow."""
 
     @classmethod
     def of(cls, before: Tally, *, constant_load: bool, percentile: int = 95) -> "Baseline":
@@ -60,7 +60,10 @@ class Baseline(NamedTuple):
         return not self.spares_newcomers or self.tally.has(request.route)
 
     def too_many_failed(self, failed: int, total: int) -> bool:
-        """Any failure is too many if there was none before."""
+        """Returns whether the failures exceed the usual rate by more than chance.
+
+        Any does if that rate is 0.
+        """
         usual = total * self.error_rate
         return failed > (1.5 * usual + 3 * sqrt(usual) + 1 if usual else 0)
 
@@ -70,16 +73,17 @@ class Baseline(NamedTuple):
 
 
 class Recovery(NamedTuple):
-    """How the time after one heal went."""
+    """How a service recovered after one heal."""
 
     period: Period
     after_ns: int
-    """From the heal to the last sign of trouble; 0 if there was none."""
+    """The time from the heal to the last symptom. 0 if there was none."""
     symptom: str
-    """That sign as a clause; empty if there was none."""
+    """The last symptom, as a clause. Empty if there was none."""
     requests_since: int
+    """The number of requests since the last symptom."""
     is_open: bool = False
-    """Whether an endpoint that had failed did not succeed again, so that the trouble has no known end."""
+    """Whether an endpoint that had failed did not succeed again, so that the failure has no known end."""
 
     @property
     def ended_with_failures(self) -> bool:
@@ -87,14 +91,16 @@ class Recovery(NamedTuple):
 
     @property
     def lasted(self) -> bool:
-        """Whether the service was then well for long enough to call it recovered."""
+        """Whether the service then stayed healthy for long enough to call it recovered."""
         return not self.is_open and self.period.length_ns - self.after_ns >= SHORTEST_HOLD_NS
 
     @property
     def is_too_short_to_tell(self) -> bool:
-        """Whether the trouble seemed to be over, but the time ran out before that could be known."""
-        well_ns = self.period.length_ns - self.after_ns
-        seemed_over = not self.is_open and self.requests_since > 0 and well_ns > min(self.after_ns, NS_PER_S)
+        """Whether the symptoms seemed to be over, but the time ran out before that could be confirmed."""
+        healthy_ns = self.period.length_ns - self.after_ns
+        seemed_over = (
+            not self.is_open and self.requests_since > 0 and healthy_ns > min(self.after_ns, NS_PER_S)
+        )
         return seemed_over and not self.lasted
 
 
@@ -110,7 +116,7 @@ class _Second:
     last_slow_ns: int = 0
 
     def count(self, request: Request, rest: Window) -> None:
-        """All but its latency."""
+        """Counts a request, but not whether it was slow. Times are relative to the start of `window`."""
         self.total += 1
         self.served += not request.problem and not request.timeout.is_long
         if request.failed:
@@ -123,12 +129,15 @@ class _Second:
 
 
 def requests_after(requests: Requests, rest: Period) -> Iterable[Request]:
-    """With those that the fault left open: the service has not recovered while they wait."""
+    """Returns the requests of the period after a heal, including those that the fault left open.
+
+    The service has not recovered while those still wait.
+    """
     return chain(requests.left_open(rest), requests.of(rest))
 
 
 def recovery(requests: Requests, rest: Period, baseline: Baseline) -> Recovery:
-    """`rest` lasts from a heal to the next fault, or to the end of the load."""
+    """Finds the last symptom in `period`, which lasts from a heal to the next fault or the load's end."""
     window = rest.windows[0]
     seconds = [_Second() for _ in range(window.length_ns // NS_PER_S + 1)]
     for request in requests_after(requests, rest):
@@ -139,16 +148,16 @@ def recovery(requests: Requests, rest: Period, baseline: Baseline) -> Recovery:
             second.last_slow_ns = max(second.last_slow_ns, request.end_ns - window.start_ns)
     for request in requests.pending(rest):  # The end of the load cut them off, and not the service.
         seconds[(request.operation.start - window.start_ns) // NS_PER_S].served += not request.timeout.is_long
-    for place, second in enumerate(seconds):
-        start_ns = window.start_ns + place * NS_PER_S
+    for index, second in enumerate(seconds):
+        start_ns = window.start_ns + index * NS_PER_S
         # A busy machine explains a lower rate, but no silence.
-        if any(near.total for near in seconds[max(place - 1, 0) : place + 2]):
+        if any(near.total for near in seconds[max(index - 1, 0) : index + 2]):
             lost_s = requests.lost_ns(Window(start_ns, start_ns + NS_PER_S)) / NS_PER_S
             second.served += min(lost_s * baseline.per_second, max(baseline.per_second - second.served, 0))
-    troubles = list(_troubles(seconds, baseline))
+    symptoms = list(_troubles(seconds, baseline))
     if baseline.error_rate and any(second.failed for second in seconds):
-        troubles += _troubles_of_endpoints(requests, rest, baseline)
-    after_ns, symptom = max(troubles, default=(0, ""))
+        symptoms += _troubles_of_endpoints(requests, rest, baseline)
+    after_ns, symptom = max(symptoms, default=(0, ""))
     if (low_until_ns := _low_until_ns(seconds, after_ns, window.length_ns, baseline)) is not None:
         after_ns, symptom = low_until_ns, "fewer requests were served than before"
     since = sum(second.total for second in seconds[after_ns // NS_PER_S :])
@@ -156,31 +165,33 @@ def recovery(requests: Requests, rest: Period, baseline: Baseline) -> Recovery:
 
 
 def _troubles(seconds: Sequence[_Second], baseline: Baseline) -> Iterable[tuple[int, str]]:
-    """Yields the end of each second's trouble, counted from the heal, and what it was."""
-    rest, slow_seconds = _Second(), 0
-    for place in reversed(range(len(seconds))):
-        second, earlier = seconds[place], seconds[place - 1] if place else _Second()
-        rest.total += second.total
-        rest.failed += second.failed
-        rest.slow += second.slow
+    """Yields (end, clause) for each abnormal second. The end is in nanoseconds since the heal."""
+    tail, slow_seconds = _Second(), 0
+    for index in reversed(range(len(seconds))):
+        second, earlier = seconds[index], seconds[index - 1] if index else _Second()
+        tail.total += second.total
+        tail.failed += second.failed
+        tail.slow += second.slow
         slow_seconds += bool(second.slow)
         if second.failed and (
             baseline.too_many_failed(second.failed + earlier.failed, second.total + earlier.total)
-            or baseline.too_many_failed(rest.failed, rest.total)
+            or baseline.too_many_failed(tail.failed, tail.total)
         ):
             yield second.last_failed_ns, _FAILED
         # One slow second is a hiccup, such as a pause for garbage collection.
-        lingers = second.is_slow and (not place or earlier.is_slow or earlier.failed)
-        if lingers or (second.slow and slow_seconds >= 3 and rest.slow > SLOW_IN_THE_REST * rest.total):
+        lingers = second.is_slow and (not index or earlier.is_slow or earlier.failed)
+        if lingers or (second.slow and slow_seconds >= 3 and tail.slow > SLOW_IN_THE_REST * tail.total):
             yield second.last_slow_ns, f"requests took longer than {duration(baseline.slow_ns)}"
 
 
 def _troubles_of_endpoints(requests: Requests, rest: Period, baseline: Baseline) -> Iterable[tuple[int, str]]:
-    """Like `_troubles`, for one endpoint: its few failures would pass for the usual errors."""
+    """Applies `_find_symptoms` to each endpoint, whose few failures would pass for the usual errors."""
     window, before = rest.windows[0], baseline.tally
     for stall in endpoint_stalls(Tally(rest, requests.of(rest)), requests.timeout_ns, before):
         yield stall.end_ns - window.start_ns, _FAILED
-    by_endpoint = {name: [_Second() for _ in range(window.length_ns // NS_PER_S + 1)] for name in before.sent}
+    by_endpoint: dict[str, list[_Second]] = {}
+    for name in before.sent:
+        by_endpoint[name] = [_Second() for _ in range(window.length_ns // NS_PER_S + 1)]
     for request in requests.of(rest):
         if (seconds := by_endpoint.get(request.endpoint)) is not None:
             seconds[max(0, request.operation.start - window.start_ns) // NS_PER_S].count(request, window)
@@ -191,14 +202,14 @@ def _troubles_of_endpoints(requests: Requests, rest: Period, baseline: Baseline)
 
 
 def _low_until_ns(seconds: Sequence[_Second], from_ns: int, length_ns: int, baseline: Baseline) -> int | None:
-    """Until when throughput stayed low once nothing else was wrong any more; None if it did not."""
+    """Returns until when throughput stayed low after `from_ns`, or None if it did not."""
     served, is_shortest = 0.0, True
-    for place in reversed(range(ceil(from_ns / NS_PER_S), len(seconds))):
-        served += seconds[place].served
-        rest_ns = length_ns - place * NS_PER_S
-        if rest_ns < baseline.stretch_ns:
+    for index in reversed(range(ceil(from_ns / NS_PER_S), len(seconds))):
+        served += seconds[index].served
+        tail_ns = length_ns - index * NS_PER_S
+        if tail_ns < baseline.stretch_ns:
             continue
-        if baseline.too_few_served(served, rest_ns):
-            return length_ns if is_shortest else (place + 1) * NS_PER_S
+        if baseline.too_few_served(served, tail_ns):
+            return length_ns if is_shortest else (index + 1) * NS_PER_S
         is_shortest = False
     return None

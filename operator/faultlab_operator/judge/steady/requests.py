@@ -24,9 +24,8 @@ KINDS: Final = ("status", "timeout", "connection", "rejected")
 WAITED_NS: Final = 100 * NS_PER_MS
 """A request that failed without a status after this long has a latency: its user waited for it."""
 MAX_TEXT: Final = 120
-"""Characters of a name or an error. Both may come from the service."""
+"""The longest name or error, in characters. Both may come from the service."""
 MOST_REMEMBERED: Final = 4096
-"""Endpoints whose timeout is cached."""
 
 
 class Timeout(NamedTuple):
@@ -34,32 +33,32 @@ class Timeout(NamedTuple):
 
     ns: int
     problem: str
-    """The words for one that took longer."""
+    """The description of a request that took longer."""
     entry: str | None = None
     """The endpoint in `endpointTimeouts`; None for `requestTimeout`."""
     is_long: bool = False
-    """Longer than `requestTimeout`: the endpoint waits by design, so its pace is no sign of health."""
+    """Whether it exceeds `requestTimeout`. Such an endpoint waits by design, so its pace says nothing."""
 
 
 class Request(NamedTuple):
-    """An operation as a period sees it."""
+    """An operation, classified for one period."""
 
     operation: Operation
     end_ns: int
-    """When it ended, or the period's cutoff if it was still open then."""
+    """When the request ended, or the period's cutoff if it was still open then."""
     problem: str
-    """What went wrong, in a few words; empty if it was served."""
+    """What went wrong, in a few words. Empty if the request was served."""
     failed: bool
-    """Whether the problem counts. One that does not leaves the request out of all figures."""
+    """Whether the problem counts. A request whose problem does not count is left out of all figures."""
     hung: bool
-    """It had no answer within the timeout, the client's or the scenario's."""
+    """Whether the request had no response within the timeout, either the client's or the scenario's."""
     timeout: Timeout
     excused_ns: int = 0
     """The part of its latency that is left out, because a busy machine may have caused it."""
 
     @property
     def is_only_late(self) -> bool:
-        """Whether it counts as failed because of the scenario's timeout."""
+        """Whether the request counts as failed only because of the scenario's timeout."""
         return self.failed and self.problem == self.timeout.problem
 
     @property
@@ -68,7 +67,7 @@ class Request(NamedTuple):
 
     @property
     def is_timed(self) -> bool:
-        """Whether its latency says something: a connection that is refused at once is not a fast answer."""
+        """Whether the latency is meaningful. A connection that is refused at once is not a fast response."""
         if not self.problem or self.hung:
             return True
         waited = self.operation.f == REQUEST and self.end_ns - self.operation.start >= WAITED_NS
@@ -96,7 +95,7 @@ class Requests:
     """A run's operations, classified by the scenario's `failures` and timeouts."""
 
     def __init__(self, operations: Sequence[Operation], spec: RecordedSpec, endpoint: str = "") -> None:
-        """With `endpoint`, the requests to others are left out."""
+        """If `endpoint` is given, the requests to other endpoints are left out."""
         self._operations = operations
         self._endpoint = endpoint
         self.timeouts = recorded_timeouts(spec)
@@ -106,7 +105,7 @@ class Requests:
         """`requestTimeout`. It is also the shortest stall, whatever timeouts the endpoints have."""
         failures = spec.failures or KINDS
         self._kinds = frozenset(failures).intersection(KINDS)
-        codes = [each.replace("x", ".") for each in failures if each not in KINDS]
+        codes = [failure.replace("x", ".") for failure in failures if failure not in KINDS]
         self._is_listed = re.compile("|".join(codes)).fullmatch
 
     def lost_ns(self, window: Window) -> int:  # noqa: ARG002
@@ -114,23 +113,23 @@ class Requests:
         return 0
 
     def exist(self) -> bool:
-        return any(not self._endpoint or _asks_for(each, self._endpoint) for each in self._operations)
+        return any(not self._endpoint or _asks_for(op, self._endpoint) for op in self._operations)
 
     def of(self, period: Period) -> Iterator[Request]:
-        """The requests that began in the period or hung in it, in the order in which they began."""
+        """Yields the requests that began in the period or hung in it, in the order in which they began."""
         windows = iter(period.windows)
-        window, least_ns = next(windows), 1 if period.is_fault else self.timeout_ns
+        window, min_overlap_ns = next(windows), 1 if period.is_fault else self.timeout_ns
         for operation in self._open_between(window.start_ns, period.windows[-1].end_ns):
             while operation.start >= window.end_ns:
                 window = next(windows)
             end_ns, is_open = _end_of(operation, period)
-            if operation.start < window.start_ns and end_ns - window.start_ns < least_ns:
+            if operation.start < window.start_ns and end_ns - window.start_ns < min_overlap_ns:
                 continue
             if not is_open or end_ns - operation.due > self._timeout_of(operation).ns:
                 yield self._classified(operation, end_ns, is_open)
 
     def left_open(self, period: Period) -> Iterator[Request]:
-        """The requests that were open when the period began, and ended too soon to be among `of`."""
+        """Yields the requests that were open when the period began, but ended too soon for `select`."""
         start_ns = period.windows[0].start_ns
         for operation in self._open_between(start_ns, start_ns):
             end_ns, is_open = _end_of(operation, period)
@@ -138,8 +137,11 @@ class Requests:
                 yield self._classified(operation, end_ns, is_open)
 
     def pending(self, period: Period) -> Iterator[Request]:
-        """The requests that began in the period, and were open at its cutoff with time left. `of` leaves them
-        out. Only timeouts above the default count: the others leave out too few to matter."""
+        """Yields the requests that began in the period, and were still within their timeout at its cutoff.
+
+        `select` leaves them out. Only timeouts above the default count, as the others leave out too few to
+        matter.
+        """
         if self.timeouts.longest_ms <= DEFAULT_TIMEOUT_MS:
             return
         for window in period.windows:
@@ -151,34 +153,36 @@ class Requests:
                     yield Request(operation, end_ns, "", False, False, timeout)
 
     def unused_timeouts(self) -> list[str]:
-        """The endpoints of `endpointTimeouts` for which nobody asked in the whole run."""
+        """Returns the entries of `endpointTimeouts` that no request of the whole run matched."""
         if not self.timeouts.endpoints_ms:
             return []
         used = {self._timeout_of(operation).entry for operation in self._operations}
         return [entry for entry in self.timeouts.endpoints_ms if entry not in used]
 
     def users_from(self, start_ns: int) -> set[int | str]:
-        """The users who began a request at this moment or later."""
+        """Returns the users who began a request at this time or later."""
         return set(map(_user_of, self._between(start_ns, self._operations[-1].start + 1)))
 
     def outcome(self, completion: Event, latency_ns: int) -> EventType:
-        """The type that a request's completion would have if the load had counted as the scenario does."""
+        """Returns the type that a completion event would have if the load counted as the scenario does."""
         kind: Outcome = "info" if completion.type == "invoke" else completion.type
         operation = Operation(
             0, 0, REQUEST, completion.key, None, completion.value, kind, 0, None, error=completion.error
         )
         request = self._classified(operation, latency_ns, is_open=False)
-        return "ok" if not request.problem else "info" if kind == "info" else "fail"
+        if not request.problem:
+            return "ok"
+        return "info" if kind == "info" else "fail"
 
     def _timeout_of(self, operation: Operation) -> Timeout:
         return self._own_timeout(operation.key or "") if self.timeouts.endpoints_ms else self._usual
 
     def _between(self, start_ns: int, end_ns: int) -> Iterable[Operation]:
-        found = between(self._operations, start_ns, end_ns)
-        return (each for each in found if _asks_for(each, self._endpoint)) if self._endpoint else found
+        operations = between(self._operations, start_ns, end_ns)
+        return (op for op in operations if _asks_for(op, self._endpoint)) if self._endpoint else operations
 
     def _open_between(self, start_ns: int, end_ns: int) -> Iterator[Operation]:
-        """At least the operations that began before `end_ns` and had not completed before `start_ns`."""
+        """Yields at least those operations that were open at some time from `start_ns` to `end_ns`."""
         for from_ns, completed_ns in _last_completions(self._operations).items():
             if from_ns + NS_PER_S > min(start_ns, end_ns):
                 yield from self._between(from_ns, end_ns)
@@ -216,7 +220,9 @@ _WORDS: Final = {
 
 def recorded_timeouts(spec: RecordedSpec) -> Timeouts:
     request_ms = Duration(spec.request_timeout).ms if spec.request_timeout else DEFAULT_TIMEOUT_MS
-    return Timeouts(request_ms, {each.endpoint: Duration(each.timeout).ms for each in spec.endpoint_timeouts})
+    return Timeouts(
+        request_ms, {entry.endpoint: Duration(entry.timeout).ms for entry in spec.endpoint_timeouts}
+    )
 
 
 def _timeout(timeouts: Timeouts, entry: str | None) -> Timeout:
@@ -231,14 +237,15 @@ def _timeout_for(timeouts: Timeouts, key: str) -> Timeout:
 
 @once_per_run
 def _last_completions(operations: Sequence[Operation]) -> dict[int, float]:
-    """By the start of each second: when all that began in it had completed.
+    """Maps the start of each second to the time by which all operations that began in it had completed.
 
-    A period finds the requests that were open at its start without reading the whole run before it.
+    With this index, a period finds the requests that were open at its start without reading the whole run.
     """
-    return {
-        second * NS_PER_S: max(inf if (completed := each.completed) is None else completed for each in own)
-        for second, own in groupby(operations, lambda each: each.start // NS_PER_S)
-    }
+    last_completions: dict[int, float] = {}
+    for second, group in groupby(operations, lambda op: op.start // NS_PER_S):
+        completions = (inf if (completed := op.completed) is None else completed for op in group)
+        last_completions[second * NS_PER_S] = max(completions)
+    return last_completions
 
 
 def _user_of(operation: Operation) -> int | str:
@@ -246,13 +253,16 @@ def _user_of(operation: Operation) -> int | str:
 
 
 def _asks_for(operation: Operation, endpoint: str) -> bool:
-    """A key is Locust's type and name, such as `GET /cart`; the name alone stands for all types."""
+    """Returns whether the request went to this endpoint.
+
+    A key is Locust's type and name, such as `GET /cart`. The name alone matches all types.
+    """
     key = operation.key or ""
     return endpoint in (key, key.partition(" ")[2])
 
 
 def _end_of(operation: Operation, period: Period) -> tuple[int, bool]:
-    """When it ended for this period, and whether it was still open then."""
+    """Returns when the operation ended as far as the period is concerned, and whether it was still open."""
     completed = operation.completed
     if completed is None or completed > period.cutoff_ns:
         return period.cutoff_ns, True
@@ -260,21 +270,24 @@ def _end_of(operation: Operation, period: Period) -> tuple[int, bool]:
 
 
 def _kind_of(operation: Operation) -> str:
-    """One of KINDS; empty for a success. A store's errors have no such prefix."""
+    """Returns one of `FAILURE_KINDS`, or an empty string for a success."""
     if operation.outcome == "ok" or operation.error == UNEQUAL:
         return ""
     kind = (operation.error or "").partition(":")[0]
-    return kind if kind in KINDS else "timeout" if operation.outcome == "info" else "rejected"
+    if kind in KINDS:
+        return kind
+    # A store's errors have no such prefix.
+    return "timeout" if operation.outcome == "info" else "rejected"
 
 
 def status_of(operation: Operation) -> int | None:
-    """The status code of the answer. Locust reports 0 where there was none."""
+    """Returns the response's status code, or None. Locust reports 0 if there was no response."""
     result = operation.result
     return result if operation.f == REQUEST and isinstance(result, int) and result else None
 
 
 def printable(text: str) -> str:
-    """One short line without control characters."""
+    """Returns the text as one short line without control characters."""
     line = text[:MAX_TEXT]
     if not line.isprintable():
         line = "".join(letter if letter.isprintable() else " " for letter in line)

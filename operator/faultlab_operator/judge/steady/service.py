@@ -4,7 +4,7 @@ import dataclasses
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property
-from itertools import filterfalse
+from itertools import chain, filterfalse
 from typing import ClassVar, Final
 
 from msgspec.structs import replace
@@ -38,14 +38,14 @@ from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
 NEVER_SERVED: Final = 3
-"""An endpoint with so many failures and no success is broken; a single URL may just not exist."""
+"""An endpoint with this many failures and no success is broken. A single URL may just not exist."""
 REFUSED_AFTER: Final = 0.05
 """The share of new connections that may fail once a service has recovered, beyond that before the fault."""
 TOO_LATE: Final = "good answers counted as timeouts even before the fault"
 
 
 class ServiceState(SteadyState):
-    """A bound that was kept proves nothing if the users had stopped asking."""
+    """The steady state of a service. A bound that was kept proves nothing if users had stopped sending."""
 
     OF_USERS: ClassVar[bool] = True
 
@@ -64,8 +64,8 @@ class ServiceState(SteadyState):
 
     def check(self, entry: ExpectEntry) -> CheckRecord:
         record = super().check(entry)
-        if record.result == "pass" and (doubt := self._unclassified(entry)):
-            message = f"{record.message}; but {doubt}"
+        if record.result == "pass" and (reason := self._unclassified(entry)):
+            message = f"{record.message}; but {reason}"
             return CheckRecord(record.name, "unknown", record.operations, 0.0, message)
         if record.result == "pass" and entry.anomaly and self.doubts:
             # The absence of an expected anomaly would be a Fail, which a part of the load cannot prove.
@@ -76,10 +76,13 @@ class ServiceState(SteadyState):
         return record
 
     def _allowing_for_late_answers(self, entry: ExpectEntry, failed: CheckRecord) -> CheckRecord:
-        """A fault is not to blame for an endpoint that is usually late without it. Raises Unmeasurable."""
+        """Returns the failed check with advice, or as unknown, if longer timeouts would have saved it.
+
+        A fault is not to blame for an endpoint that is usually late without it. Raises Unmeasurable.
+        """
         late = self.late_answers
         if self._record.faults and entry.during in ("before", "warmUp"):
-            return failed  # `_unhealthy` has given the advice.
+            return failed  # `_describe_unhealthy` has given the advice.
         if self._record.faults and self._is_saved_by(late.fitting_timeouts(only_usual=True), entry):
             message = f"{TOO_LATE}: {late.advice()}"
             return CheckRecord(failed.name, "unknown", failed.operations, 0.0, message, failed.evidence)
@@ -88,7 +91,7 @@ class ServiceState(SteadyState):
         return failed
 
     def _is_saved_by(self, timeouts: list[dict[str, str]], entry: ExpectEntry) -> bool:
-        """Whether a check that failed would not have with these further `endpointTimeouts`."""
+        """Returns whether a failed check would not have failed with these further `endpointTimeouts`."""
         if not timeouts:
             return False
         spec = self._record.spec
@@ -99,7 +102,7 @@ class ServiceState(SteadyState):
 
     @cached_property
     def doubts(self) -> list[Reason]:
-        """Why the run cannot pass, whatever its checks say."""
+        """The reasons why the run cannot pass, whatever its checks say."""
         reasons = self.users.doubts()
         reasons += self._new_users_refused()
         reasons += self._timeout_doubts()
@@ -131,22 +134,22 @@ class ServiceState(SteadyState):
         return NewConnections(self._run)
 
     def _new_users_refused(self) -> list[Reason]:
-        """For each period, the first bound that the load kept and new connections broke."""
-        found: dict[str, Reason] = {}
+        """Returns a doubt for each period in which the load kept a bound that new connections broke."""
+        by_period: dict[str, Reason] = {}
         for entry in self._record.scenario_spec.expect:
             check, during = check_of(entry), entry.during or "after"
-            if check not in ("errorRate", "availability", RECOVERED) or during in found:
+            if check not in ("errorRate", "availability", RECOVERED) or during in by_period:
                 continue
             with suppress(Unmeasurable):
                 tolerated = self._tolerated_refusals(entry)
                 outage = self.new_connections.hidden_outage(self.tally(during), tolerated)
                 if outage and super().check(entry).result == "pass":
                     when = in_words(during) if self._record.faults else "under load"
-                    found[during] = doubts.NEW_USERS_REFUSED.about(when=when, outage=outage, check=check)
-        return list(found.values())
+                    by_period[during] = doubts.NEW_USERS_REFUSED.about(when=when, outage=outage, check=check)
+        return list(by_period.values())
 
     def _tolerated_refusals(self, entry: ExpectEntry) -> float:
-        """The share of new connections that may fail under this bound. Raises Unmeasurable."""
+        """Returns the share of new connections that may fail under this bound. Raises Unmeasurable."""
         if check_of(entry) == RECOVERED:
             return REFUSED_AFTER + self.new_connections.failed_share(self.tally("before").period.windows)
         tolerated = self._of_endpoint(entry.endpoint or "")._bounds(entry).tolerated
@@ -157,8 +160,8 @@ class ServiceState(SteadyState):
         return Silences(self.requests, self.timeline, self.users.may_have_left)
 
     def _silent(self) -> list[Reason]:
-        """Raises Unmeasurable."""
-        final = [each for each in self._silences.found if each.is_final][:MOST_NAMED]
+        """Returns a doubt for each endpoint that fell silent for good. Raises Unmeasurable."""
+        final = [silence for silence in self._silences.found if silence.is_final][:MOST_NAMED]
         if not final:
             return []
         # Where a scenario shows that the service stays broken, what depends on it is rightly silent.
@@ -168,9 +171,9 @@ class ServiceState(SteadyState):
                 return []
         return [
             doubts.ENDPOINT_SILENT.about(
-                endpoint=each.subject, time=seconds(each.window.start_ns), due=each.due
+                endpoint=silence.subject, time=seconds(silence.window.start_ns), due=silence.due
             )
-            for each in final
+            for silence in final
         ]
 
     @property
@@ -183,23 +186,24 @@ class ServiceState(SteadyState):
         return StillFailing(self.requests, self.timeline)
 
     def _still_failing_doubts(self) -> Iterator[Reason]:
-        # A scenario that asks nothing about the time after the faults may end before a sound service is back.
+        # A scenario that expects nothing of the time after the faults may end before a sound service is back.
         if self._record.aborted or self._expects_lasting_damage or not self.users.judges_after:
             return
         bounds = [entry for entry in self._record.scenario_spec.expect if check_of(entry) == RECOVERED]
         if bounds:
-            failing = [each for found in self.still_failing.by_rest.values() for each in found]
+            failing = list(chain.from_iterable(self.still_failing.by_rest.values()))
         else:  # The scenario allows any time for recovering, and a stray failure.
-            failing = [each for each in self.still_failing.at_the_end if each.failures > 1]
+            failing = [endpoint for endpoint in self.still_failing.at_the_end if endpoint.failures > 1]
         checks = (SteadyState.check(self, entry) for entry in bounds)
         if failing and any(check.result == "fail" or check.busy_machine for check in checks):
             return  # That check names them, or the machine.
-        for each in list({each.name: each for each in failing}.values())[:MOST_NAMED]:
+        distinct = {endpoint.name: endpoint for endpoint in failing}
+        for endpoint in list(distinct.values())[:MOST_NAMED]:
             yield doubts.ENDPOINT_STILL_FAILING.about(
-                endpoint=each.name,
-                times=times(each.failures),
-                error=each.problems,
-                time=seconds(each.last.end_ns),
+                endpoint=endpoint.name,
+                times=times(endpoint.failures),
+                error=endpoint.problems,
+                time=seconds(endpoint.last.end_ns),
             )
 
     def _recovery(self, rest: Period) -> Recovery:
@@ -207,21 +211,21 @@ class ServiceState(SteadyState):
 
     def _not_recovered(self, name: str, expected: str, worst: Recovery, limit_ns: float) -> CheckRecord:
         record = super()._not_recovered(name, expected, worst, limit_ns)
-        for rest in self.timeline.rests() if record.busy_machine else ():
-            unstarved = recovery(self._unstarved, rest, self.baseline)
+        for period in self.timeline.rests() if record.busy_machine else ():
+            unstarved = recovery(self._unstarved, period, self.baseline)
             if (silent := self._silences.added_to(unstarved)).after_ns > max(limit_ns, unstarved.after_ns):
                 return undecided_recovery(name, silent, expected)
         if record.result != "fail":
             return record
         due_ns = worst.period.windows[0].start_ns + limit_ns
-        late = (each for each in requests_after(self.requests, worst.period) if each.end_ns > due_ns)
+        late = (request for request in requests_after(self.requests, worst.period) if request.end_ns > due_ns)
         remaining = self.still_failing.describe_remaining(worst.period, late, self.baseline)
         if remaining:
             return replace(record, message=f"{record.message}. After that, {remaining}")
         return record
 
     def _unclassified(self, entry: ExpectEntry) -> str:
-        """A clause about errors that `failures` left out, if the bound does not hold with them."""
+        """Describes the errors that `failures` left out if they might break the bound, or returns ""."""
         failures = self._record.scenario_spec.failures
         if not failures or "rejected" in failures:
             return ""
@@ -235,7 +239,7 @@ class ServiceState(SteadyState):
         return ""
 
     def _abandoned(self, before: Tally) -> Iterator[Reason]:
-        """A shape that takes users away may take all who ask for an endpoint, and its trouble with them."""
+        """Yields a doubt if a shape took away all users of an endpoint, which would hide its failures."""
         for period in ("fault", "after") if self.users.judges_after else ("fault",):
             with suppress(Unmeasurable):
                 if endpoints := abandoned_endpoints(self.tally(period), before)[:MAX_ROWS]:
@@ -243,7 +247,7 @@ class ServiceState(SteadyState):
 
     @cached_property
     def late_answers(self) -> LateAnswers:
-        """Raises Unmeasurable."""
+        """The endpoints that were late before the fault. Raises Unmeasurable."""
         return LateAnswers(self.requests, self.timeline.period("before"), self._unstarved)
 
     def _timeout_doubts(self) -> Iterator[Reason]:
@@ -271,10 +275,10 @@ class ServiceState(SteadyState):
         return self.users.dwindled
 
     def _compare(self, tally: Tally, bounds: Bounds, during: str) -> tuple[Tally, Finding]:
-        found = bounds.compare(tally, during)
-        if found.result == "pass" and (worst := self._worst_fault(tally, bounds)):
+        finding = bounds.compare(tally, during)
+        if finding.result == "pass" and (worst := self._worst_fault(tally, bounds)):
             return worst
-        return tally, found
+        return tally, finding
 
     def _why_unproven(self, entry: ExpectEntry, bounds: Bounds, period: Period, found: Finding) -> str:
         if found.result == "pass":
@@ -288,19 +292,22 @@ class ServiceState(SteadyState):
         return ""
 
     def _worst_fault(self, whole: Tally, bounds: Bounds) -> tuple[Tally, Finding] | None:
-        """The first of several faults that breaks the bound by itself: mild ones must not make up for it."""
+        """Returns the tally and result of the first of several faults that breaks the bound by itself.
+
+        Mild faults must not make up for such a fault.
+        """
         period = whole.period
         for window in period.windows if len(period.windows) > 1 else ():
-            part = period._replace(windows=(window,))
-            tally = Tally(part, self.requests.of(part))
-            if (found := bounds.compare(tally, "fault")).result == "fail":
+            single = period._replace(windows=(window,))
+            tally = Tally(single, self.requests.of(single))
+            if (finding := bounds.compare(tally, "fault")).result == "fail":
                 when = f"from {seconds(window.start_ns)} to {seconds(window.end_ns)}"
-                return tally, found._replace(message=f"{when}, {found.message}")
+                return tally, finding._replace(message=f"{when}, {finding.message}")
         return None
 
     def _idle(self, period: Period, tolerated: float | None) -> str:
-        """A clause about users whose missing requests might have broken a bound; empty if they are few."""
-        # One endpoint's users are idle whenever they ask for others.
+        """Describes users whose missing requests might have broken a bound. Empty if they are few."""
+        # One endpoint's users are idle whenever they use other endpoints.
         if tolerated is None or self._endpoint:
             return ""
         with suppress(Unmeasurable):
@@ -314,7 +321,7 @@ class ServiceState(SteadyState):
 
 
 class _StrictState(ServiceState):
-    """The same run, if the errors that the load could not classify were failures."""
+    """The same run, with the errors that the load could not classify counted as failures."""
 
     REQUESTS = CountingUnclassified
 

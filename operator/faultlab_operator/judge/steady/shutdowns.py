@@ -1,6 +1,6 @@
 """Finds removed pods whose shutdown the load can have missed. Pure.
 
-A pod drops requests at two moments: when it leaves the Service and gets SIGTERM, and when it exits. Requests
+A pod drops requests at two times: when it leaves the Service and gets SIGTERM, and when it exits. Requests
 at other times of the fault say nothing about either, and neither do those on connections to other pods.
 """
 
@@ -21,28 +21,30 @@ from faultlab_operator.runs.record import RunRecord
 
 NEAR_NS: Final = NS_PER_S
 FEWEST_NEAR: Final = 10
-"""The requests that are needed within NEAR_NS of each of the two moments."""
+"""The number of requests needed within NEAR_NS of each of those two times."""
 
 
 def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> str:
-    """A clause about a pod that was removed in the period unnoticed; empty if there is none."""
-    replacements = {
-        fault.name: fault.replacement
-        for fault in (record.faults if period.is_fault else ())
-        if fault.replacement is not None
-        and fault.onset is not None
-        and any(window.holds(history_ns(record, fault.onset)) for window in period.windows)
-    }
+    """Describes a pod whose removal in the period the load may have missed. Empty if there is none."""
+    replacements: dict[str, Replacement] = {}
+    for fault in record.faults if period.is_fault else ():
+        if fault.replacement is None or fault.onset is None:
+            continue
+        onset_ns = history_ns(record, fault.onset)
+        if any(window.holds(onset_ns) for window in period.windows):
+            replacements[fault.name] = fault.replacement
     if not replacements:
         return ""
     around = Window(period.windows[0].start_ns - NEAR_NS, period.windows[-1].end_ns + NEAR_NS)
-    starts_ns, ends_ns, users = [], [], set()
+    starts_ns: list[int] = []
+    ends_ns: list[int] = []
+    users: set[int | str] = set()
     for request in requests.of(period._replace(windows=(around,))):
         starts_ns.append(request.operation.start)
         ends_ns.append(request.end_ns)
         users.add(request.user)
     ends_ns.sort()
-    for fault, replacement in replacements.items():
+    for name, replacement in replacements.items():
         for what, time_ns in _moments(record, replacement):
             near = bisect_left(starts_ns, time_ns + NEAR_NS) - bisect_right(ends_ns, time_ns - NEAR_NS)
             if near < FEWEST_NEAR:
@@ -50,7 +52,7 @@ def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> st
                     f"the load made only {counted(near, 'request')} within {duration(NEAR_NS)} of when "
                     f"{what}, and {FEWEST_NEAR} are needed: use more users"
                 )
-        if not is_measured(record, fault) and (spared := _too_few_users(record, replacement, len(users))):
+        if not is_measured(record, name) and (spared := _too_few_users(record, replacement, len(users))):
             return spared
     return ""
 
@@ -63,7 +65,10 @@ def _moments(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str,
 
 
 def _too_few_users(record: RunRecord, replacement: Replacement, users: int) -> str:
-    """A guess, for runs that did not measure traffic: a user's open connection stays with one pod."""
+    """Describes a load with too few users to have reached a removed pod, or returns an empty string.
+
+    This is a guess for runs that did not measure traffic: a user's open connection stays with one pod.
+    """
     replicas = Counter(record.workloads.get(member) for member in record.members.get(record.under_load, ()))
     for workload, removed in Counter(pod.workload for pod in replacement.removed).items():
         if users * removed < replicas[workload]:

@@ -27,10 +27,12 @@ User = int | str
 
 
 class Stall(NamedTuple):
+    """The time in which requests hung and none succeeded, at one endpoint or at the whole service."""
+
     endpoint: str
     """Empty for the whole service."""
     length_ns: int
-    """The total, if there were several."""
+    """The total length, if there were several stalls."""
     end_ns: int
 
     def describe(self, period_ns: int) -> str:
@@ -44,22 +46,23 @@ class Silence(NamedTuple):
     users: int
     of: int
     share: float
-    """Of the time of all users."""
+    """The silent time, as a share of the time of all users."""
 
     def describe(self, what: str) -> str:
         return f"{self.users:,} of {counted(self.of, 'user')} {what}"
 
 
 def whole_stall(tally: Tally, least_ns: int) -> Stall:
-    """Stalls shorter than `least_ns` are left out. The length is 0 if there was none."""
-    found = list(tally.traffic.stalls(tally.period, least_ns))
-    return Stall("", sum(each.length_ns for each in found), max((each.end_ns for each in found), default=0))
+    """Sums the stalls of the whole service that lasted at least `min_length_ns`. The length may be 0."""
+    stalls = list(tally.traffic.stalls(tally.period, least_ns))
+    end_ns = max((stall.end_ns for stall in stalls), default=0)
+    return Stall("", sum(stall.length_ns for stall in stalls), end_ns)
 
 
 def outage_ns(tally: Tally, least_ns: int) -> int:
-    """The total of the stretches of at least `least_ns` in which requests failed and none succeeded.
+    """Sums the intervals of at least `min_length_ns` in which requests failed and none succeeded.
 
-    Errors that come slowly make as few requests as a hang does.
+    Errors that come slowly produce as few requests as a hang does.
     """
     total_ns = 0
     for gap in tally.gaps():
@@ -71,42 +74,47 @@ def outage_ns(tally: Tally, least_ns: int) -> int:
 
 
 def endpoint_stalls(tally: Tally, least_ns: int, before: Tally | None) -> Iterator[Stall]:
-    """One for each endpoint that stalled.
+    """Yields the total stall of each endpoint that stalled.
 
-    Where few ask, one slow request is all that there is for a while. So it makes a stall only if it waited
-    much longer, and if the endpoint was served before: without names, every URL is an endpoint.
+    At a rarely used endpoint, one slow request may be the only one for a while. So a single request is a
+    stall only if it waited much longer and the endpoint was served before, since unnamed requests make each
+    URL an endpoint.
     """
     lone_ns = min(2 * least_ns, tally.period.length_ns // 2)
     for endpoint, traffic in tally.endpoints.items():
         was_served = before is not None and before.sent[endpoint] > before.failures[endpoint]
-        found = [
-            each
-            for each in traffic.stalls(tally.period, least_ns)
-            if each.requests > 1 or (was_served and each.length_ns >= lone_ns)
+        stalls = [
+            stall
+            for stall in traffic.stalls(tally.period, least_ns)
+            if stall.requests > 1 or (was_served and stall.length_ns >= lone_ns)
         ]
-        if found:
-            yield Stall(endpoint, sum(each.length_ns for each in found), found[-1].end_ns)
+        if stalls:
+            yield Stall(endpoint, sum(stall.length_ns for stall in stalls), stalls[-1].end_ns)
 
 
 def stuck_users(tally: Tally, requests: Iterable[Request]) -> Silence:
-    """The users of whom one request hung for most of the time. `requests` are the tally's."""
-    waits = ((each.user, each.span) for each in requests if each.failed and each.hung)
+    """Counts the users who had one request hang for most of the time. `requests` are those of the tally."""
+    waits = ((request.user, request.span) for request in requests if request.failed and request.hung)
     return _silence(tally.period, waits, len(tally.users))
 
 
 def idle_users(period: Period, requests: Requests, before: Tally, left: int) -> Silence:
-    """The users who paused for much longer than before the fault: they back off or give up after a failure,
-    or wait for something that is no recorded request. `left` users are known to have ended in good order."""
-    shortest_ns = min(window.length_ns for window in period.windows) / 2
-    users, long_pauses = set(before.users), []
+    """Counts the users who paused for much longer than before the fault.
+
+    Such users back off or give up after a failure, or wait for something that is not a recorded request.
+    `departed` is the number of users who are known to have ended in good order.
+    """
+    min_pause_ns = min(window.length_ns for window in period.windows) / 2
+    users = set(before.users)
+    long_pauses: list[_Pause] = []
     for pause in _pauses(period, requests, before.users):
         users.add(pause.user)
-        if pause.window.length_ns > shortest_ns:
+        if pause.window.length_ns > min_pause_ns:
             long_pauses.append(pause)
     longest_ns = _usual_pauses(requests, before) if long_pauses else {}
-    # A user who asks again had not left, however many did at other times.
+    # A user who sends again had not left, however many did at other times.
     stayed = requests.users_from(period.windows[-1].end_ns) if long_pauses and left else set()
-    unusual = []
+    unusual: list[tuple[User, Window]] = []
     for user, window, after_failure, is_last in long_pauses:
         missed = before.users[user] * window.length_ns / before.period.length_ns
         if missed < MISSED_REQUESTS:
@@ -119,42 +127,44 @@ def idle_users(period: Period, requests: Requests, before: Tally, left: int) -> 
 
 
 def is_deserted(period: Period, requests: Requests, before: Tally) -> bool:
-    """Whether no request at all was open for most of one of the period's windows, unlike before the fault."""
+    """Returns whether no request was open for most of a window of the period, unlike before the fault."""
     usual_ns = max(gap.length_ns for gap in before.gaps())
     for window in period.windows:
         longest_ns, open_until_ns = 0, window.start_ns
         for request in requests.of(period._replace(windows=(window,))):
             longest_ns = max(longest_ns, request.operation.start - open_until_ns)
             open_until_ns = max(open_until_ns, request.end_ns)
-        if max(longest_ns, window.end_ns - open_until_ns) > max(
-            window.length_ns / 2, LONGER_PAUSE * usual_ns
-        ):
+        longest_ns = max(longest_ns, window.end_ns - open_until_ns)
+        if longest_ns > max(window.length_ns / 2, LONGER_PAUSE * usual_ns):
             return True
     return False
 
 
 def abandoned_endpoints(tally: Tally, before: Tally) -> list[str]:
-    """Those that were often served before the fault, and for which nobody asked in this period."""
+    """Returns the endpoints that were often served before the fault, and got no request in this period."""
     scale = tally.period.length_ns / before.period.length_ns
     # Not `tally.has`, which gives every name the benefit of the doubt once there are too many to list.
-    asked = {OTHERS, *tally.endpoints, *tally.sent}
+    requested = {OTHERS, *tally.endpoints, *tally.sent}
     return [
         name
         for name, traffic in before.endpoints.items()
-        if len(traffic.successes) * scale >= ABANDONED and name not in asked
+        if len(traffic.successes) * scale >= ABANDONED and name not in requested
     ]
 
 
 def _usual_pauses(requests: Requests, before: Tally) -> dict[User, int]:
-    """For each user, the longest pause of any who asks for the same endpoint: a rare one is seen in few."""
+    """Returns, for each user, the longest pause before the fault of any user of the same endpoints.
+
+    Users are pooled because a rare pause shows in only a few of them.
+    """
     own_ns: defaultdict[User, int] = defaultdict(int)
     for pause in _pauses(before.period, requests, before.users):
         own_ns[pause.user] = max(own_ns[pause.user], pause.window.length_ns)
-    askers: defaultdict[str, set[User]] = defaultdict(set)
+    users_by_endpoint: defaultdict[str, set[User]] = defaultdict(set)
     for request in requests.of(before.period):
-        askers[before.endpoint_of(request)].add(request.user)
+        users_by_endpoint[before.endpoint_of(request)].add(request.user)
     longest_ns = dict(own_ns)
-    for users in askers.values():
+    for users in users_by_endpoint.values():
         shared_ns = max(own_ns[user] for user in users)
         for user in users:
             longest_ns[user] = max(longest_ns[user], shared_ns)
@@ -171,11 +181,14 @@ class _Pause(NamedTuple):
 
 
 def _pauses(period: Period, requests: Requests, known: Iterable[User]) -> Iterator[_Pause]:
-    """With those at both ends of the period, also of `known` users who sent nothing in it."""
+    """Yields the users' pauses, including those at both ends of the period.
+
+    A `known` user who sent nothing in the period has one pause that spans all of it.
+    """
     start_ns, end_ns = period.windows[0].start_ns, period.windows[-1].end_ns
     since = dict.fromkeys(known, (start_ns, False))
     whole = period._replace(windows=(Window(start_ns, end_ns),))
-    open_polls = (each for each in requests.pending(whole) if each.timeout.is_long)
+    open_polls = (request for request in requests.pending(whole) if request.timeout.is_long)
     for request in chain(requests.of(whole), open_polls):
         from_ns, failed = since.get(request.user, (request.operation.start, False))
         yield _Pause(request.user, Window(from_ns, request.operation.start), failed, is_last=False)
@@ -185,8 +198,8 @@ def _pauses(period: Period, requests: Requests, known: Iterable[User]) -> Iterat
 
 
 def _silence(period: Period, silences: Iterable[tuple[User, Window]], everybody: int) -> Silence:
+    # Only the longest silence of a user in each window counts: requests that are sent together wait together.
     longest_ns: dict[tuple[User, Window], int] = {}
-    """By user and window of the period: the requests that a user sends together wait together."""
     for user, silence in silences:
         for window in period.windows:
             if (silent_ns := silence.overlap_ns(window)) > window.length_ns / 2:

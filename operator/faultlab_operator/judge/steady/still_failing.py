@@ -1,7 +1,7 @@
 """Finds the endpoints that failed after a fault had ended, and did not succeed again. Pure.
 
-The last failure of a rare endpoint looks like the end of the trouble, although it is only the last time that
-somebody asked. So an endpoint that has failed has not recovered until it has succeeded again.
+The last failure of a rare endpoint looks like the end of the outage, although it is only the last request
+that anybody sent there. So an endpoint that has failed has not recovered until it has succeeded again.
 """
 
 from array import array
@@ -26,9 +26,9 @@ OUTAGE_GAP_NS: Final = NS_PER_S
 CHANCE: Final = 0.001
 """Failures in a row mean nothing if they are more likely than this at the error rate before the fault."""
 FAILURES_OF_NEWCOMER: Final = 3
-"""Needed of an endpoint that was never seen to work: a single URL may just not exist."""
+"""The failures needed of an endpoint that was never seen to work. A single URL may just not exist."""
 MOST_ROUTES: Final = 10_000
-"""Further ones are not followed."""
+"""Routes beyond this limit are not tracked."""
 MOST_NAMED: Final = 3
 
 
@@ -36,7 +36,7 @@ class FailingEndpoint(NamedTuple):
     name: str
     """A route."""
     failures: int
-    """Since its last success, without those during a fault."""
+    """The number of failures since its last success, not counting those during a fault."""
     last: Request
     problems: str
     """The kinds of these failures, in words."""
@@ -48,11 +48,11 @@ class _Route:
     failed_before: int = 0
     has_worked: bool = False
     failures: Failures = field(default_factory=Failures)
-    """Since its last success, without those during a fault."""
+    """The failures since the route's last success, not counting those during a fault."""
     unexcused: int = 0
-    """Those of them that came after the first moments of a recovery."""
+    """The number of those failures that came after the grace period of a recovery."""
     recent_starts: "array[int]" = field(default_factory=lambda: array("q"))
-    """When those of them began that came after the latest heal."""
+    """The start times of the failures since the latest heal."""
     last: Request | None = None
 
     def succeed(self) -> None:
@@ -74,7 +74,7 @@ class _Outage:
         self._rest = rest
         self._end_ns = rest.start_ns + FIRST_MOMENTS_NS
         self._ends_ns: Counter[str] = Counter()
-        """By route."""
+        """The end of each route's share of the outage."""
 
     def add(self, failed: Request) -> None:
         if failed.operation.start <= self._end_ns:
@@ -83,12 +83,12 @@ class _Outage:
             self._ends_ns[failed.route] = max(self._ends_ns[failed.route], end_ns)
 
     def excuses_until_ns(self, route: str) -> int:
-        """An endpoint may fail for as long as others do, provided that their outage ends."""
-        first_moments_ns = self._rest.start_ns + FIRST_MOMENTS_NS
+        """Returns until when the route may fail: as long as other routes do, if their outage ends."""
+        grace_end_ns = self._rest.start_ns + FIRST_MOMENTS_NS
         if self._end_ns - OUTAGE_GAP_NS > self._rest.end_ns - SHORTEST_HOLD_NS:
-            return first_moments_ns
+            return grace_end_ns
         others = (end_ns for name, end_ns in self._ends_ns.most_common(2) if name != route)
-        return max(first_moments_ns, next(others, 0))
+        return max(grace_end_ns, next(others, 0))
 
 
 class StillFailing:
@@ -99,36 +99,38 @@ class StillFailing:
         self._routes: dict[str, _Route] = {}
         self._usual_error_rate = 0.0
         self.by_rest: dict[Period, list[FailingEndpoint]] = {}
-        """For each of the timeline's rests, in their order."""
-        rests, from_ns = timeline.rests(), timeline.onset_ns
-        if rests:
+        """The endpoints that were failing at the end of each recovery period, in order of the periods."""
+        periods, from_ns = timeline.rests(), timeline.onset_ns
+        if periods:
             self._read_before(from_ns)
-        for rest in rests:
-            self._read_until_end_of(rest, from_ns)
-            self.by_rest[rest] = sorted(self._failing(), key=lambda each: -each.failures)
-            from_ns = rest.cutoff_ns
+        for period in periods:
+            self._read_until_end_of(period, from_ns)
+            self.by_rest[period] = sorted(self._failing(), key=lambda endpoint: -endpoint.failures)
+            from_ns = period.cutoff_ns
 
     @property
     def at_the_end(self) -> list[FailingEndpoint]:
         return next(reversed(self.by_rest.values()), [])
 
     def added_to(self, recovery: Recovery) -> Recovery:
-        """A service is not back to normal while an endpoint is still failing."""
-        failing, rest = self.by_rest[recovery.period], recovery.period.windows[0]
+        """Returns the recovery marked as open, and prolonged, if an endpoint is still failing."""
+        failing, window = self.by_rest[recovery.period], recovery.period.windows[0]
         if not failing:
             return recovery
-        until_ns = max(each.last.end_ns for each in failing) - rest.start_ns
-        if until_ns <= 0:  # Nobody has asked since an earlier fault.
-            until_ns = rest.length_ns
-        named = names([each.name for each in failing[:MOST_NAMED]])
+        until_ns = max(endpoint.last.end_ns for endpoint in failing) - window.start_ns
+        if until_ns <= 0:  # It has had no request since an earlier fault.
+            until_ns = window.length_ns
+        named = names([endpoint.name for endpoint in failing[:MOST_NAMED]])
         symptom = f"requests failed, and {named} did not succeed again"
         if recovery.after_ns > until_ns and not recovery.ended_with_failures:
             symptom = f"{symptom}; also {recovery.symptom}"
         return recovery._replace(after_ns=max(recovery.after_ns, until_ns), symptom=symptom, is_open=True)
 
     def describe_remaining(self, rest: Period, late: Iterable[Request], baseline: Baseline) -> str:
-        """A clause that names the endpoints which failed unusually often among `late`, each with its kinds
-        of errors; empty if there are none."""
+        """Describes the endpoints that failed unusually often among the `late` requests, with their errors.
+
+        Returns an empty string if there are none.
+        """
         sent: Counter[str] = Counter()
         failures: defaultdict[str, Failures] = defaultdict(Failures)
         for request in late:
@@ -137,8 +139,8 @@ class StillFailing:
                 sent[name] += 1
                 if request.failed:
                     failures[name].add(request)
-        failing = {each.name for each in self.by_rest[rest]}
-        clauses = []
+        failing = {endpoint.name for endpoint in self.by_rest[rest]}
+        clauses: list[str] = []
         for name in sorted(failures, key=lambda name: (name not in failing, -len(failures[name]))):
             usual = baseline._replace(error_rate=self._error_rate(self._routes.get(name, _Route())))
             count = len(failures[name])
@@ -149,7 +151,10 @@ class StillFailing:
         return "; ".join(clauses)
 
     def _read_before(self, onset_ns: int) -> None:
-        """With the load's first second, which may have a rare endpoint's only success."""
+        """Counts the requests before the first fault.
+
+        The load's first second is included, because it may have a rare endpoint's only success.
+        """
         for request, route in self._between(0, onset_ns):
             route.sent_before += 1
             route.failed_before += request.failed
@@ -176,7 +181,9 @@ class StillFailing:
                 del route.recent_starts[:]
 
     def _between(self, start_ns: int, end_ns: int) -> Iterator[tuple[Request, _Route]]:
-        """The requests that began in this time, and either succeeded or count as failed."""
+        """Yields each request that began in this time and either succeeded or counts as failed, with its
+        route.
+        """
         if start_ns >= end_ns:
             return
         for request in self._requests.of(Period((Window(start_ns, end_ns),), end_ns)):
@@ -194,7 +201,7 @@ class StillFailing:
                 yield request, self._routes[name]
 
     def _error_rate(self, route: _Route) -> float:
-        """An endpoint with few requests may have had no error by chance."""
+        """Returns the route's usual error rate, but at least the overall one, as samples are small."""
         return max(self._usual_error_rate, route.failed_before / max(1, route.sent_before))
 
     def _failing(self) -> Iterator[FailingEndpoint]:

@@ -13,7 +13,7 @@ from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.judge.steady.requests import Request
 
 MAX_ENDPOINTS: Final = 200
-"""A Locust file that names no requests has an endpoint for each URL."""
+"""The limit on endpoints. A Locust file that names no requests has an endpoint for each URL."""
 OTHERS: Final = "(others)"
 
 
@@ -21,7 +21,7 @@ class Hanging(NamedTuple):
     """How requests hung between two successes."""
 
     length_ns: int
-    """The time in which at least one did."""
+    """The time in which at least one request hung."""
     end_ns: int
     requests: int
 
@@ -31,22 +31,22 @@ class Traffic:
 
     def __init__(self) -> None:
         self.successes = array("q")
-        """When they ended, in order once the tally is complete."""
+        """The end times of the successful requests, sorted once the tally is complete."""
         self.hangs: list[Window] = []
-        """When the requests that hung and count as failed were open, by their start."""
+        """The spans of the requests that hung and count as failed, ordered by start."""
 
     def gaps(self, period: Period) -> Iterator[Window]:
-        """The stretches of the period in which no request succeeded."""
+        """Yields the intervals of the period in which no request succeeded."""
         for window in period.windows:
             first, last = (bisect_left(self.successes, ns) for ns in (window.start_ns, window.end_ns))
-            moments = window.start_ns, *self.successes[first:last], window.end_ns
-            yield from (Window(*pair) for pair in pairwise(moments))
+            times_ns = window.start_ns, *self.successes[first:last], window.end_ns
+            yield from (Window(*pair) for pair in pairwise(times_ns))
 
     def stalls(self, period: Period, least_ns: int) -> Iterator[Hanging]:
-        """The gaps in which requests hung for at least `least_ns`."""
+        """Yields the gaps between successes in which requests hung for at least `min_length_ns`."""
         for gap in self.gaps(period) if self.hangs else ():
-            if gap.length_ns >= least_ns and (found := self._hanging(gap)).length_ns >= least_ns:
-                yield found
+            if gap.length_ns >= least_ns and (hanging := self._hanging(gap)).length_ns >= least_ns:
+                yield hanging
 
     def _hanging(self, gap: Window) -> Hanging:
         total_ns, counted_to, requests = 0, gap.start_ns, 0
@@ -62,47 +62,51 @@ class Tally:
     """Counts and latencies of a period."""
 
     def __init__(self, period: Period, requests: Iterable[Request], lost_ns: int = 0) -> None:
-        """`lost_ns` is the time of the period that does not count against the throughput."""
+        """Counts the requests. `lost_ns` is the time that does not count against the throughput."""
         self.period, self._lost_ns = period, lost_ns
         self.sent: Counter[str] = Counter()
-        """By endpoint, as is `failures`."""
+        """The number of requests to each endpoint. `failures` has the failed ones."""
         self.failures: Counter[str] = Counter()
         self.problems: Counter[str] = Counter()
         self.unlisted: Counter[str] = Counter()
         """The problems of requests that were not served, and that `failures` does not list."""
         self.first_error: str | None = None
-        """The client's words for the first request that failed with any."""
+        """The client's error text for the first failed request that has one."""
         self.users: Counter[int | str] = Counter()
-        """The requests of each user."""
+        """The number of requests of each user."""
         self.failed_at = array("q")
         """When the requests that failed began, in order."""
         self.traffic = Traffic()
         self.endpoints: defaultdict[str, Traffic] = defaultdict(Traffic)
-        """With the routes of those that have an id in their name."""
+        """The request times of each endpoint, and of the route of each endpoint that has an id in its name.
+        """
         self._seconds = list(_seconds_of(period))
         self._starts = [second.start_ns for second in self._seconds]
         self._outcomes: defaultdict[int, list[int]] = defaultdict(lambda: [0, 0])
-        """Served and failed requests, by the place in `_seconds`."""
+        """The numbers of served and of failed requests, by the index in `_seconds`."""
         self._long_successes = 0
-        latencies, of_long = array("q"), array("q")
+        latencies, long_latencies = array("q"), array("q")
         for request in requests:
             if request.is_timed:
-                (of_long if request.timeout.is_long else latencies).append(request.latency_ns)
+                (long_latencies if request.timeout.is_long else latencies).append(request.latency_ns)
             if request.problem and not request.failed:
                 self.unlisted[request.problem] += 1
                 continue
             self._count(request)
         self._prompt_ns = array("q", sorted(latencies))
-        self.latencies_ns = array("q", sorted(latencies + of_long)) if of_long else self._prompt_ns
+        self.latencies_ns = (
+            array("q", sorted(latencies + long_latencies)) if long_latencies else self._prompt_ns
+        )
         for traffic in (self.traffic, *self.endpoints.values()):
             traffic.successes = array("q", sorted(traffic.successes))
 
     def endpoint_of(self, request: Request) -> str:
+        """Returns the request's endpoint, or OTHERS once there are too many to list."""
         name = request.endpoint
         return name if name in self.sent or len(self.sent) < MAX_ENDPOINTS else OTHERS
 
     def has(self, name: str) -> bool:
-        """Whether this endpoint or route was asked for in the period, or may have been."""
+        """Returns whether this endpoint or route got a request in the period, or may have."""
         return name in self.endpoints or name in self.sent or OTHERS in self.sent
 
     def _traffic_of(self, request: Request, endpoint: str) -> Iterator[Traffic]:
@@ -113,8 +117,8 @@ class Tally:
             yield self.endpoints[route]
 
     def _holds(self, time_ns: int) -> bool:
-        place = bisect_right(self._starts, time_ns)
-        return place > 0 and time_ns < self._seconds[place - 1].end_ns
+        index = bisect_right(self._starts, time_ns)
+        return index > 0 and time_ns < self._seconds[index - 1].end_ns
 
     def _count(self, request: Request) -> None:
         endpoint, start_ns = self.endpoint_of(request), request.operation.start
@@ -136,8 +140,8 @@ class Tally:
             self._long_successes += request.timeout.is_long
             for traffic in self._traffic_of(request, endpoint):
                 traffic.successes.append(request.end_ns)
-        for place in range(first, last + 1):
-            self._outcomes[place][request.failed] += 1
+        for index in range(first, last + 1):
+            self._outcomes[index][request.failed] += 1
 
     @property
     def total(self) -> int:
@@ -153,12 +157,12 @@ class Tally:
 
     @property
     def per_second(self) -> float:
-        """The requests that were served within the period."""
+        """The rate of the requests that were served within the period."""
         return len(self.traffic.successes) * NS_PER_S / max(self.period.length_ns - self._lost_ns, 1)
 
     @property
     def prompt_per_second(self) -> float:
-        """Likewise, without the endpoints that wait by design."""
+        """The rate of served requests, without the endpoints that wait by design."""
         return (len(self.traffic.successes) - self._long_successes) * NS_PER_S / self.period.length_ns
 
     @property
@@ -168,17 +172,20 @@ class Tally:
         Users who hang send nothing more, so a plain share of requests would make light of an outage.
         """
         shares = [
-            (self._seconds[place].length_ns, served / (served + failed))
-            for place, (served, failed) in self._outcomes.items()
+            (self._seconds[index].length_ns, served / (served + failed))
+            for index, (served, failed) in self._outcomes.items()
         ]
         return sum(ns * share for ns, share in shares) / sum(ns for ns, _ in shares) if shares else None
 
     def percentile_ns(self, percent: int) -> int | None:
-        """By nearest rank. A request that never got an answer counts with the time that it waited."""
+        """Returns a latency percentile by nearest rank.
+
+        An unanswered request counts with the time it waited.
+        """
         return _percentile(self.latencies_ns, percent)
 
     def prompt_percentile_ns(self, percent: int) -> int | None:
-        """Likewise, without the endpoints that wait by design."""
+        """Returns a latency percentile without the endpoints that wait by design."""
         return _percentile(self._prompt_ns, percent)
 
     def slower_than(self, limit_ns: float) -> int:

@@ -1,4 +1,4 @@
-"""Finds timeouts that do not fit a service: too short for its good answers, or too long for the run. Pure."""
+"""Finds timeouts that do not fit a service: too short for its responses, or too long for the run. Pure."""
 
 import json
 from collections import Counter
@@ -26,7 +26,7 @@ class Late(NamedTuple):
     path: str
     longest: Request
     was_answered: bool
-    """Whether one got a good answer in the end. Otherwise they were still open when the period ended."""
+    """Whether one got a good response in the end. Otherwise they were still open when the period ended."""
 
     @property
     def endpoint(self) -> str:
@@ -35,7 +35,6 @@ class Late(NamedTuple):
 
     @property
     def needed(self) -> str:
-        """The timeout to suggest."""
         return f"{ceil(HEADROOM * self.longest.latency_ns / NS_PER_S)}s"
 
 
@@ -69,25 +68,27 @@ class LateAnswers:
             self._by_path[path] = late
 
     def explain(self, endpoint: str) -> bool:
-        """Whether this endpoint answered well, and failed in no other way than by being late."""
+        """Returns whether this endpoint gave good responses, and failed only by being late."""
         late = self._by_path.get(_path_of(endpoint))
         return late is not None and late.was_answered and late.path not in self._failed_otherwise
 
     @property
     def explain_all(self) -> bool:
-        """Whether requests failed, and only in this way."""
+        """Whether some requests failed, and all of them only by being late."""
         return bool(self._by_path) and not self._failed_otherwise and all(map(self.explain, self._by_path))
 
     def explain_failures_in(self, period: Period) -> bool:
-        """Whether requests failed in a later period, and all were late at endpoints that usually are."""
+        """Returns whether requests failed in the period, all by being late at endpoints that usually are."""
         usual = set(filter(self._is_usually_late, self._by_path))
-        failed = [each for each in self._requests.of(period) if each.failed] if usual else []
-        return bool(failed) and all(each.is_only_late and _path_of(each.endpoint) in usual for each in failed)
+        failed = [request for request in self._requests.of(period) if request.failed] if usual else []
+        return bool(failed) and all(
+            request.is_only_late and _path_of(request.endpoint) in usual for request in failed
+        )
 
     def fitting_timeouts(self, *, only_usual: bool) -> list[dict[str, str]]:
-        """Entries of `endpointTimeouts` within which the late answers would have come.
+        """Returns entries of `endpointTimeouts` within which the late responses would have come.
 
-        With `only_usual`, for the endpoints that were late more often than not.
+        With `only_usual`, only the endpoints that were late more often than not get an entry.
         """
         return [
             {"endpoint": late.endpoint, "timeout": late.needed}
@@ -99,28 +100,28 @@ class LateAnswers:
         return self._by_path[path].was_answered and self._late[path] > self._served[path]
 
     def advice(self) -> str:
-        """A clause on what took how long, and how to allow for it; empty if nothing was late."""
+        """Says what took how long, and how to allow for it. Returns an empty string if nothing was late."""
         if not self._by_path:
             return ""
         slow = (late for late in self._by_path.values() if self._unstarved.discount(late.longest).failed)
-        found = sorted(slow, key=lambda late: -late.longest.latency_ns)[:MOST_NAMED]
-        if not found:
+        slowest = sorted(slow, key=lambda late: -late.longest.latency_ns)[:MOST_NAMED]
+        if not slowest:
             return self._unstarved.starvation.describe(self._before.windows, "before the fault")
-        entries = []
-        for late in found:
+        entries: list[str] = []
+        for late in slowest:
             endpoint = json.dumps(late.endpoint, ensure_ascii=False)
             entries.append(f"{{endpoint: {endpoint}, timeout: {late.needed}}}")
-        text = f"{names([_describe(late) for late in found])}. If that is by design, as in a long poll, "
+        text = f"{names([_describe(late) for late in slowest])}. If that is by design, as in a long poll, "
         text += f"write `endpointTimeouts: [{', '.join(entries)}]` in the scenario"
-        if not all(late.longest.timeout.entry for late in found):
-            text += f", or raise the timeout of all requests with `--set requestTimeout={found[0].needed}`"
+        if not all(late.longest.timeout.entry for late in slowest):
+            text += f", or raise the timeout of all requests with `--set requestTimeout={slowest[0].needed}`"
         if unused := self._requests.unused_timeouts():
-            text += f" (no request matched {names([printable(each) for each in unused[:MOST_NAMED]])})"
+            text += f" (no request matched {names([printable(entry) for entry in unused[:MOST_NAMED]])})"
         return text
 
 
 def _path_of(endpoint: str) -> str:
-    """A long poll usually has a cursor in its query."""
+    """Returns the endpoint's route without its query, in which a long poll usually has a cursor."""
     return route_of(endpoint.partition("?")[0])
 
 
@@ -133,8 +134,8 @@ def _describe(late: Late) -> str:
 
 
 def slow_by_design(requests: Requests, period: Period, limit_ns: float) -> str:
-    """A clause of advice if only endpoints with a longer timeout took more than `limit_ns`; else empty."""
-    paths = set()
+    """Returns advice if only endpoints with a longer timeout took more than `limit_ns`, and otherwise ""."""
+    paths: set[str] = set()
     for request in requests.of(period):
         if request.is_timed and request.latency_ns > limit_ns:
             if request.failed or not request.timeout.is_long:
@@ -149,22 +150,22 @@ def slow_by_design(requests: Requests, period: Period, limit_ns: float) -> str:
 
 
 def timeout_doubts(requests: Requests, whole: Period, judged_until_ns: int) -> Iterator[Reason]:
-    """Why the endpoints' own timeouts rule out a Pass. `whole` lasts as long as the load."""
+    """Yields the reasons why the endpoints' own timeouts rule out a Pass. `whole` spans the whole load."""
     # A longer timeout that matches nothing can only make the run stricter than it was meant to be.
     timeouts = requests.timeouts
     for entry in requests.unused_timeouts():
         if timeouts.endpoints_ms[entry] < timeouts.request_ms:
             yield doubts.TIMEOUT_UNUSED.about(endpoint=printable(entry))
-    pending = [each for each in requests.pending(whole) if each.operation.start < judged_until_ns]
-    if not any(each.timeout.is_long for each in pending):
+    pending = [request for request in requests.pending(whole) if request.operation.start < judged_until_ns]
+    if not any(request.timeout.is_long for request in pending):
         return
     longest_ns: Counter[str | None] = Counter()
     for request in requests.of(whole):
         if not request.problem:
-            own = request.timeout.entry
-            longest_ns[own] = max(longest_ns[own], request.latency_ns)
+            timeout_entry = request.timeout.entry
+            longest_ns[timeout_entry] = max(longest_ns[timeout_entry], request.latency_ns)
     for request in pending:
-        # A long poll is always open, so it is suspect only once it has waited for longer than any answer.
+        # A long poll is always open, so it is suspect only once it has waited for longer than any response.
         usual_ns = longest_ns[request.timeout.entry] + requests.timeout_ns
         if request.timeout.is_long and request.latency_ns > usual_ns:
             waited, timeout = duration(request.latency_ns), duration(request.timeout.ns)

@@ -14,7 +14,7 @@ from faultlab_operator.judge.steady.requests import Request, Requests, printable
 
 
 class CountingUnclassified(Requests):
-    """The same requests, with the unclassified errors as failures."""
+    """Classifies requests like its base class, but counts the unclassified errors as failures."""
 
     def of(self, period: Period) -> Iterator[Request]:
         return map(_counted, super().of(period))
@@ -24,9 +24,9 @@ class CountingUnclassified(Requests):
 
 
 def left_out(requests: Requests, timeline: Timeline, period: Period) -> str:
-    """A clause about the period's unclassified errors that did not count. Raises Unmeasurable.
+    """Describes the period's unclassified errors that did not count as failures. Raises Unmeasurable.
 
-    It is empty if there were none, or no more than before the fault: those are the service's usual answers.
+    Returns an empty string if there were none, or no more than before the fault, which makes them usual.
     """
     count, total, first_error = _count(requests, period)
     if not count:
@@ -44,7 +44,7 @@ def left_out(requests: Requests, timeline: Timeline, period: Period) -> str:
 
 
 def _count(requests: Requests, period: Period) -> tuple[int, int, str]:
-    """Returns the number of such errors, that of all requests, and the first error."""
+    """Returns the number of uncounted errors, the number of all requests, and the first such error."""
     count, total, first_error = 0, 0, ""
     for request in requests.of(period):
         total += 1
@@ -55,7 +55,10 @@ def _count(requests: Requests, period: Period) -> tuple[int, int, str]:
 
 
 def _is_left_out(request: Request) -> bool:
-    """A request with a status has no `problem` unless `failures` lists it: it was answered."""
+    """Returns whether the request had an unclassified error that did not count as a failure.
+
+    A request with a status got a response, so it has no `problem` unless `failures` lists that status.
+    """
     is_unlisted = bool(request.problem) and not request.failed
     return is_unlisted and (request.operation.error or "").startswith(UNCLASSIFIED)
 

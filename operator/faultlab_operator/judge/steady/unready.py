@@ -26,15 +26,15 @@ _WHAT: Final = {
 
 def unready_doubts(record: RunRecord, unready: Sequence[Unready]) -> list[Reason]:
     """Returns a reason for each of these containers that rules out a Pass."""
-    deciding = [each for each in unready if _rules_out_a_pass(record, each)]
-    return [doubts.POD_UNREADY.about(state=_describe(each)) for each in deciding[:MAX_ROWS]]
+    deciding = [container for container in unready if _rules_out_a_pass(record, container)]
+    return [doubts.POD_UNREADY.about(state=_describe(container)) for container in deciding[:MAX_ROWS]]
 
 
 def unready_notes(record: RunRecord, unready: Sequence[Unready]) -> list[str]:
-    """Returns sentences about those that leave the verdict as it is, the broken ones first."""
-    others = [each for each in unready if not _rules_out_a_pass(record, each)]
-    others.sort(key=lambda each: not _is_broken(each))
-    return [f"The pod {_describe(each)}." for each in others[:MOST_NOTES]]
+    """Returns sentences about the containers that do not affect the verdict, the broken ones first."""
+    others = [container for container in unready if not _rules_out_a_pass(record, container)]
+    others.sort(key=lambda container: not _is_broken(container))
+    return [f"The pod {_describe(container)}." for container in others[:MOST_NOTES]]
 
 
 def _is_broken(container: Unready) -> bool:

@@ -30,7 +30,7 @@ class UnstarvedRequests(Requests):
         faster = request._replace(excused_ns=delay_ns + backlog_ns)
         if not request.failed or faster.latency_ns > request.timeout.ns:
             return faster
-        # Nobody knows when an answer would have come after a timeout, the client's or the service's own.
+        # Nobody knows when a response would have come after a timeout, the client's or the service's own.
         timed_out = request.hung or (request.latency_ns >= NS_PER_S and (status_of(operation) or 0) >= 500)
         was_starved = timed_out and faster.excused_ns > faster.latency_ns and self._was_alive(request)
         if was_starved or (request.is_only_late and operation.outcome == "ok"):

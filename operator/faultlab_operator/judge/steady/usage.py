@@ -25,12 +25,12 @@ class Pace(NamedTuple):
     """How an endpoint was used before the first fault."""
 
     per_second: float
-    """Without bursts: what a user sent in quick succession counts once."""
+    """The rate without bursts: what a user sent in quick succession counts once."""
     longest_gap_ns: int
 
     @property
     def tolerated_gap_ns(self) -> int:
-        """After a longer one, the endpoint is no longer in use."""
+        """The longest gap after which the endpoint still counts as in use."""
         return self.longest_gap_ns * 3 // 2 + ONSET_ERROR_NS
 
 
@@ -42,7 +42,7 @@ class Usage:
         self.served = bytearray()
         self.has_status = bytearray()
         self.places: defaultdict[User, array[int]] = defaultdict(lambda: array("q"))
-        """Where each user's requests are in the other arrays."""
+        """The indexes of each user's requests in the other arrays."""
 
     def add(self, request: Request) -> None:
         has_status = status_of(request.operation) is not None
@@ -56,29 +56,37 @@ class Usage:
         self.has_status.append(has_status)
 
     def of(self, user: User) -> "Usage":
-        own = Usage()
-        for place in self.places[user]:
-            own._append(
-                user, self.starts[place], self.ends[place], self.served[place], self.has_status[place]
+        """Returns the usage of one user alone."""
+        user_usage = Usage()
+        for index in self.places[user]:
+            user_usage._append(
+                user, self.starts[index], self.ends[index], self.served[index], self.has_status[index]
             )
-        return own
+        return user_usage
 
     def count_before(self, time_ns: int) -> int:
         return bisect_left(self.starts, time_ns)
 
     def places_before(self, time_ns: int) -> dict[User, Sequence[int]]:
-        """The places of the requests that had begun by then, for each user who had any."""
+        """Returns the indexes of the requests that had begun by this time, for each user who had any."""
         count = self.count_before(time_ns)
-        return {user: own[: bisect_left(own, count)] for user, own in self.places.items() if own[0] < count}
+        return {
+            user: indexes[: bisect_left(indexes, count)]
+            for user, indexes in self.places.items()
+            if indexes[0] < count
+        }
 
     def starts_at(self, places: Sequence[int]) -> list[int]:
-        return [self.starts[place] for place in places]
+        return [self.starts[index] for index in places]
+
+    def count_served(self, indexes: Sequence[int]) -> int:
+        return sum(self.served[index] for index in indexes)
 
     def served_in(self, window: Window) -> int:
         return sum(self.served[self.count_before(window.start_ns) : self.count_before(window.end_ns)])
 
     def gaps(self, end_ns: int) -> Iterator[Window]:
-        """The times in which none was open."""
+        """Yields the intervals up to `end_ns` in which no request was open."""
         open_until_ns = self.starts[0]
         for start_ns, ended_ns in zip(self.starts, self.ends, strict=True):
             if start_ns > open_until_ns:
@@ -91,14 +99,14 @@ class Usage:
         return max(self._gaps_of_users(window), default=0)
 
     def _gaps_of_users(self, window: Window) -> Iterator[int]:
-        """The times from each request to the same user's next, where both began in the window."""
+        """Yields the time from each request to the same user's next, where both began in the window."""
         first = self.count_before(window.start_ns)
-        for places in self.places_before(window.end_ns).values():
-            for earlier, later in pairwise(places[bisect_left(places, first) :]):
+        for indexes in self.places_before(window.end_ns).values():
+            for earlier, later in pairwise(indexes[bisect_left(indexes, first) :]):
                 yield self.starts[later] - self.starts[earlier]
 
     def steady_pace(self, onset_ns: int) -> Pace | None:
-        """None unless the endpoint was served again and again before the first fault."""
+        """Returns the pace before the first fault, or None unless the endpoint was served again and again."""
         served = self.served_in(Window(0, onset_ns))
         if served < 2:
             return None
@@ -108,7 +116,7 @@ class Usage:
         gap_ns = longest_gap_ns(self.starts[: self.count_before(onset_ns)])
         if gap_ns > length_ns / 2:
             return None
-        by_user = [self.starts_at(places) for places in self.places_before(onset_ns).values()]
+        by_user = [self.starts_at(indexes) for indexes in self.places_before(onset_ns).values()]
         # While users are being started, their logins are steady too. But none of them comes back to it.
         if not any(starts[-1] - starts[0] >= min(length_ns // 2, LONG_USE_NS) for starts in by_user):
             return None
@@ -116,8 +124,10 @@ class Usage:
         return Pace((min(served, occasions) - 1) * NS_PER_S / length_ns, gap_ns)
 
     def fell_by(self, missing: float, window: Window, onset_ns: int) -> bool:
-        """Whether the window had at least `missing` fewer requests than at the rate before the first fault,
-        and fewer than chance explains. Requires a steady pace."""
+        """Returns whether the window had at least `missing` fewer requests than the earlier rate predicts.
+
+        The drop must also exceed what chance explains. The endpoint must have had a steady pace.
+        """
         before = Window(self.starts[0], onset_ns)
         gaps_ns = list(self._gaps_of_users(before))
         scale = window.length_ns / before.length_ns

@@ -11,7 +11,7 @@ from faultlab_operator.judge.availability import Window, invoked_within
 
 
 def describe_outage(gap: Window, *, writes_lost: bool) -> str:
-    """The longest gap between successful writes, without a full stop. Lost writes do not end a gap."""
+    """Describes a gap between successful writes, without a full stop. Lost writes do not end a gap."""
     span = f"{duration(gap.length_ns)}, until {seconds(gap.end_ns)}"
     return (
         f"Apart from writes that were lost later, none succeeded for {span}"
@@ -28,17 +28,18 @@ def describe_sides(
     *,
     partial: bool,
 ) -> str:
-    """How many operations that began in the window failed on each side; empty if none did.
+    """Says how many operations that began in the window failed on each side. Empty if none did.
 
-    An operation counts for the member that was asked last. `partial`: the next fault cuts the window short.
+    An operation counts for the last member that it was sent to. `partial` means that the next fault cut the
+    window short.
     """
     sent = Counter(
         (op.last_member, op.outcome != "ok" and not is_unequal_cas(op))
         for op in invoked_within(operations, window)
     )
-    asked = {member for member, _ in sent}
-    counts = []
-    for side in _sides(fault, [member for member in members if member in asked]):
+    contacted = {member for member, _ in sent}
+    counts: list[tuple[int, int, list[str]]] = []
+    for side in _sides(fault, [member for member in members if member in contacted]):
         failed = sum(sent[member, True] for member in side)
         counts.append((failed, failed + sum(sent[member, False] for member in side), side))
     if not any(failed for failed, _, _ in counts):
@@ -51,14 +52,13 @@ def describe_sides(
 
 
 def _sides(fault: FaultRecord, members: Sequence[str]) -> list[list[str]]:
-    """Members that the fault treats alike form a side, whatever the topology."""
+    """Groups the members that the fault treats alike into sides, whatever the topology."""
     if fault.degraded_edges:  # The two ends of a slow link can fare very differently.
         return [[member] for member in members]
     sides: dict[object, list[str]] = {}
     for member in members:
         incoming = frozenset(edge.source for edge in fault.cut_edges if edge.target == member)
         outgoing = frozenset(edge.target for edge in fault.cut_edges if edge.source == member)
-        sides.setdefault((incoming, outgoing) if fault.cut_edges else member in fault.onsets, []).append(
-            member
-        )
+        treatment = (incoming, outgoing) if fault.cut_edges else member in fault.onsets
+        sides.setdefault(treatment, []).append(member)
     return list(sides.values())

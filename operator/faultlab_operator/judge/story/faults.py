@@ -25,38 +25,43 @@ def describe_fault(fault: FaultRecord, record: RunRecord, window: Window) -> lis
 
 
 def describe_onset(fault: FaultRecord, record: RunRecord, window: Window) -> list[Sentence]:
-    """One sentence, or one for each moment at which a pause or a kill hit some of its targets."""
+    """Describes a fault's start in one sentence, or in one for each time at which a pause or a kill hit."""
     if fault.replacement is not None:
-        what = describe_removal(fault, fault.replacement, record, window)
-        return [Sentence(window.start_ns, f"At {seconds(window.start_ns)} {what}.")]
+        clause = describe_removal(fault, fault.replacement, record, window)
+        return [Sentence(window.start_ns, f"At {seconds(window.start_ns)} {clause}.")]
     if fault.action and fault.onsets:
         return list(_process_fault(fault, record, window.end_ns))
     reachability, lasted = reachability_during(fault, record), _lasted(fault, window)
     if fault.when and fault.began_at is None:
         awaited = "its target's next write" if fault.when == "beforeWrite" else f"the moment {fault.when}"
-        what = f"a fault began to wait for {awaited}, but was never seen to trigger"
+        clause = f"a fault began to wait for {awaited}, but was never seen to trigger"
     elif not reachability.whole:
-        what = describe_partition(reachability, lasted, record.workloads)
+        clause = describe_partition(reachability, lasted, record.workloads)
     elif fault.cut_edges:
-        what = f"the network dropped {describe_links(fault.cut_edges, record.workloads)} {lasted}"
+        clause = f"the network dropped {describe_links(fault.cut_edges, record.workloads)} {lasted}"
     elif fault.does:
-        what = f"a fault began that {fault.does}; it lasted {lasted}"
+        clause = f"a fault began that {fault.does}; it lasted {lasted}"
     else:
-        what = f"{fault.name} began; it lasted {lasted}"
-    return [Sentence(window.start_ns, f"At {seconds(window.start_ns)} {what}.")]
+        clause = f"{fault.name} began; it lasted {lasted}"
+    return [Sentence(window.start_ns, f"At {seconds(window.start_ns)} {clause}.")]
 
 
 def fenced_members(fault: FaultRecord, record: RunRecord, events: Iterable[RunEvent]) -> set[str]:
-    """Those whose pods the system under this fault had ended itself."""
+    """Returns the members whose pods were ended by the system itself, which this fault affected."""
     system = SYSTEMS.get(record.kinds_of_systems.get(system_hit_by(fault, record), ""))
     if system is None:
         return set()
-    return {member for event in events for member in system.topology.fences(event)}
+    fenced: set[str] = set()
+    for event in events:
+        fenced.update(system.topology.fences(event))
+    return fenced
 
 
 def describe_restarts(fault: FaultRecord, fenced: Collection[str] = ()) -> list[str]:
-    """A restart turns a pause or a partition into a crash, so the run shows something else than planned,
-    unless the system itself had the pod `fenced`."""
+    """Returns a sentence for each pod that restarted during the fault, unless the system had `fenced` it.
+
+    A restart turns a pause or a partition into a crash, so the run shows something other than was planned.
+    """
     unexpected = ", although the fault did not kill it; a liveness probe may have failed"
     cause = f"; {fault.restart_cause}" if fault.restart_cause else unexpected
     return [
@@ -70,14 +75,14 @@ def _process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) -> Iterat
     onsets = {member: history_ns(record, onset) for member, onset in sorted(fault.onsets.items())}
     when = f" {at_moment(fault.when, fault.nth)}" if fault.when else ""
     down = "and kept down" if fault.kept_down else "and allowed to restart; the fault lasted"
-    done = f"killed{when} {down}" if fault.action == "kill" else f"paused{when}{when and ','}"
-    for shown in dict.fromkeys(map(seconds, sorted(onsets.values()))):
-        members = [member for member, onset in onsets.items() if seconds(onset) == shown]
+    action = f"killed{when} {down}" if fault.action == "kill" else f"paused{when}{when and ','}"
+    for time_text in dict.fromkeys(map(seconds, sorted(onsets.values()))):
+        members = [member for member, onset in onsets.items() if seconds(onset) == time_text]
         window = Window(min(onsets[member] for member in members), end_ns)
-        hit = was(with_containers(members, fault.containers))
+        subject = was(with_containers(members, fault.containers))
         if record.workloads and len(members) > MAX_NAMED:
-            hit = f"{pods_in_words(members, record.workloads)} were"
-        yield Sentence(window.start_ns, f"At {shown} {hit} {done} {_lasted(fault, window)}.")
+            subject = f"{pods_in_words(members, record.workloads)} were"
+        yield Sentence(window.start_ns, f"At {time_text} {subject} {action} {_lasted(fault, window)}.")
 
 
 def _lasted(fault: FaultRecord, window: Window) -> str:

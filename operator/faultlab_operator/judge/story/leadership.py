@@ -16,18 +16,21 @@ from faultlab_operator.judge.leadership import LeadershipPeriod, leading
 from faultlab_operator.systems.contract import Sentence
 
 POLLING_DELAY_NS: Final = 550 * NS_PER_MS
-"""How late polling may date a change of leader: the load asks a user's client every 200 ms, the operator asks
-the load every 250 ms, and it compares each member's status every 100 ms."""
+"""How late polling may date a change of leader.
+
+The load polls a user's client every 200 ms, the operator polls the load every 250 ms, and it compares each
+member's status every 100 ms.
+"""
 
 
 @dataclass(frozen=True)
 class Leadership:
-    """One system, from the start of a fault to the start of the next."""
+    """Describes who led one system, from the start of a fault to the start of the next."""
 
     fault: FaultRecord
     reachability: Reachability
     window: Window
-    """Until the fault ends or the next one begins."""
+    """The time from the fault's start until it ends or the next one begins."""
     until_ns: int
     """When the next fault begins or the run ends."""
     ending: str
@@ -41,22 +44,25 @@ class Leadership:
 
     @cached_property
     def old(self) -> LeadershipPeriod | None:
+        """The leadership period that was current when the fault began."""
         return leading(self.periods, self.window.start_ns)
 
     @cached_property
     def elected(self) -> list[LeadershipPeriod]:
+        """The leadership periods that began during the fault."""
         return [
             period for period in self.periods if self.window.start_ns < period.start_ns <= self.window.end_ns
         ]
 
     @cached_property
     def elected_later(self) -> LeadershipPeriod | None:
+        """The first leadership period that began after the fault and before the next one."""
         return next(
-            (each for each in self.periods if self.window.end_ns < each.start_ns < self.until_ns), None
+            (period for period in self.periods if self.window.end_ns < period.start_ns < self.until_ns), None
         )
 
     def takeover(self) -> str:
-        """The first election during the fault, as a clause; empty if there was none."""
+        """Describes the first election during the fault in a clause. Empty if there was none."""
         if not self.elected:
             return ""
         new = self.elected[0]
@@ -88,7 +94,7 @@ class Leadership:
             yield from self._old_leader(old)
 
     def afterwards(self) -> Iterator[Sentence]:
-        """For a fault that ended before the next one began."""
+        """Describes who led after the heal. Applies only to a fault that ended before the next began."""
         healed_ns, new = self.window.end_ns, self.elected_later
         leader = leading(self.periods, healed_ns - 1)
         if new is not None:
@@ -120,6 +126,7 @@ class Leadership:
         return not self.reachability.whole and self.reachability.by_majority and has_terms
 
     def _is_disabled(self, period: LeadershipPeriod) -> bool:
+        """Returns whether the fault stopped this leader, or cut it off from a majority."""
         if self.fault.action:
             return period.leader in self.fault.onsets
         return self._needs_majority and not self.reachability.can_lead(period.leader)
@@ -148,8 +155,8 @@ class Leadership:
             yield f"The {self.title} {self._reach(old.leader)}; {needed}."
 
     def _old_leader(self, old: LeadershipPeriod) -> Iterator[Sentence]:
-        ends = self.fault.action == "kill" or self.fault.restart_cause or self.fault.replacement
-        if ends and old.leader in self.fault.onsets:
+        kills_process = self.fault.action == "kill" or self.fault.restart_cause or self.fault.replacement
+        if kills_process and old.leader in self.fault.onsets:
             return  # A dead process reports no end of its leadership, and believes nothing.
         new = self.elected[0] if self.elected else None
         stayed = (
@@ -169,26 +176,29 @@ class Leadership:
                 yield Sentence(old.end_ns or self.until_ns, f"{old.leader} {stayed}.")
 
     def _disrupted(self, leader: LeadershipPeriod) -> Iterator[Sentence]:
-        """A healthy leader steps down when a member comes back from a partition with a higher term."""
+        """Describes a healthy leader that stepped down because a member came back with a higher term."""
         term = leader.ended_by_term
         if term is None or leader.end_ns is None or not self._needs_majority or self._is_disabled(leader):
             return
-        campaigns = [each for each in self.events if each.type == "ElectionStarted" and each.term == term]
+        campaigns = [event for event in self.events if event.type == "ElectionStarted" and event.term == term]
         if any(campaign.kind == "transfer" for _, campaign in with_facts(campaigns, Campaign)):
             yield Sentence(leader.end_ns, f"{leader.leader} then handed over of its own accord.")
             return
-        who = campaigns[0].subject if campaigns else None
-        if who in self.reachability.reached_by(leader.leader):
+        candidate = campaigns[0].subject if campaigns else None
+        if candidate in self.reachability.reached_by(leader.leader):
             return
         advice = " preVote: true prevents that." if self.lacks_pre_vote else ""
         yield Sentence(
             leader.end_ns,
             f"{leader.leader} still had a majority, but had to step down after the fault ended: "
-            f"{who or 'another member'} had called an election and came back with a higher term ({term}), "
-            f"which every member must accept.{advice}",
+            f"{candidate or 'another member'} had called an election and came back with a higher term "
+            f"({term}), which every member must accept.{advice}",
         )
 
 
 def _has_outlasted(old: LeadershipPeriod, new: LeadershipPeriod) -> bool:
-    """Whether the old leader measurably still led after the new one began. Those without terms are polled."""
+    """Returns whether the old leader measurably still led after the new one began.
+
+    Leaders without terms are polled, so their end may be dated late.
+    """
     return old.holds(new.start_ns + (POLLING_DELAY_NS if old.term is None else 0))

@@ -14,27 +14,26 @@ from faultlab_operator.judge.lost_writes import Staleness
 def explain_lost_writes(
     gone: Sequence[Operation], periods: Sequence[LeadershipPeriod], *, by_own_client: bool = False
 ) -> Iterator[str]:
-    """Explains who acknowledged the lost writes, if there are any. `periods` are those of the system under
-    load. Of the user's own client only its member is known, and not whom its driver really asked."""
-    answered = Counter(write.last_member for write in gone if write.last_member is not None)
-    if not answered:
+    """Yields sentences on who acknowledged the lost writes, if there are any.
+
+    `periods` are those of the system under load. For the user's own client, only the member that it was
+    assigned to is known, and not where its driver really sent the write.
+    """
+    by_member = Counter(write.last_member for write in gone if write.last_member is not None)
+    if not by_member:
         return
-    member, count = answered.most_common(1)[0]
-    own = [write for write in gone if write.last_member == member]
-    whose = ("it" if count == 1 else "all of them") if count == len(gone) else f"{count:,} of them"
+    member, count = by_member.most_common(1)[0]
+    member_writes = [write for write in gone if write.last_member == member]
+    if count < len(gone):
+        whose = f"{count:,} of them"
+    elif count == 1:
+        whose = "it"
+    else:
+        whose = "all of them"
     acknowledged = f"{member} had acknowledged {whose}"
     if by_own_client:
         acknowledged = f"The clients of {member} had written {whose}"
-    rival = next(
-        (
-            other
-            for period in periods
-            if period.leader == member and any(period.holds(write.start) for write in own)
-            for other in periods
-            if _rivals(period, other)
-        ),
-        None,
-    )
+    rival = _find_rival(member, member_writes, periods)
     if rival is None:
         # Where several members acknowledged them, the one with the most may have done nothing wrong.
         if count == len(gone):
@@ -47,7 +46,10 @@ def explain_lost_writes(
 
 
 def describe_lost_ending(operations: Sequence[Operation], lasting: Sequence[Operation]) -> Iterator[str]:
-    """Says so if every write of the run's last seconds was lost. `lasting` are without the lost writes."""
+    """Yields a sentence if every write of the run's last seconds was lost.
+
+    `useful_operations` are the operations without the lost writes.
+    """
     acknowledged, survived = totals(operations).acknowledged, totals(lasting).acknowledged
     if survived and acknowledged[-1] - survived[-1] >= NS_PER_S:
         length, since = duration(acknowledged[-1] - survived[-1]), seconds(survived[-1])
@@ -70,6 +72,14 @@ def describe_stale_reads(reads: Staleness, lost: Container[int]) -> Iterator[str
     yield f"{count}{whom} returned a value that was out of date by up to {late}{caveat}."
 
 
-def _rivals(period: LeadershipPeriod, other: LeadershipPeriod) -> bool:
-    """Whether the other began while this one lasted."""
-    return other.leader != period.leader and period.start_ns < other.start_ns and period.holds(other.start_ns)
+def _find_rival(
+    member: str, writes: Sequence[Operation], periods: Sequence[LeadershipPeriod]
+) -> LeadershipPeriod | None:
+    """Returns the first leadership of another member that began while `member` led and took these writes."""
+    for period in periods:
+        if period.leader != member or not any(period.holds(write.start) for write in writes):
+            continue
+        for other in periods:
+            if other.leader != member and period.start_ns < other.start_ns and period.holds(other.start_ns):
+                return other
+    return None

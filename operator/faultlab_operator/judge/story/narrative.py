@@ -42,22 +42,27 @@ class Remark(NamedTuple):
 
     text: str
     repeats: str = ""
-    """The check whose damage, if it has any, says the same."""
+    """The check whose damage, if there is any, makes this remark redundant."""
     fault: str = ""
-    """The fault that it is about, if it makes sense only after that fault's description."""
+    """The fault that the remark is about, if it makes sense only after that fault's description."""
     incidental: bool = False
-    """Whether it only says who was served. Beside damage that is off the point, and reads like its cause."""
+    """Whether the remark only says who was served.
+
+    Next to damage it is irrelevant, and reads like the cause.
+    """
     measured_by: str = ""
     """The check whose message states the same time, if the scenario expects that check."""
 
 
 class Story(NamedTuple):
+    """A run described in sentences."""
+
     headline: tuple[str, ...] = ()
     """At most two sentences: what was done, and what came of it."""
     sentences: tuple[str, ...] = ()
-    """In the order of time."""
+    """All sentences, in order of time."""
     remarks: tuple[Remark, ...] = ()
-    """The most telling first."""
+    """The candidates for remarks in the summary, the most informative first."""
     hardest_fault: str = ""
     """The name of the fault that clients noticed most."""
 
@@ -67,7 +72,7 @@ class _Chapter(NamedTuple):
 
     fault: str
     sentences: list[Sentence]
-    """The first describes the fault."""
+    """The sentences about the fault. The first describes the fault itself."""
     result: str
     sides: str
     """How many operations failed on each side of the fault; empty if none did."""
@@ -78,9 +83,9 @@ class _Chapter(NamedTuple):
 def narrate(
     run: RecordedRun, lasting: Sequence[Operation], losses: str, accounts: Sequence[ReportSection]
 ) -> Story:
-    """The story of a run; empty if no client ran, because its clock starts with the clients.
+    """Returns the story of a run. It is empty if no client ran, because its clock starts with the clients.
 
-    `lasting` are the operations without lost writes, and `losses` says how many writes were lost.
+    `useful_operations` are the operations without lost writes, and `losses` says how many writes were lost.
     """
     record = run.record
     if record.load_started_at is None or not run.operations:
@@ -89,20 +94,24 @@ def narrate(
     chapters = list(_chapters(run, lasting, end_ns))
     stale = list(describe_stale_reads(run.staleness, run.gone))
     lost, aftermath = _losses(run, lasting, losses)
-    ending = [*(text for account in accounts for text in account.story), *_final_leaders(run, end_ns)]
-    own = [text for account in accounts for text in account.headline]
+    ending: list[str] = []
+    system_headlines: list[str] = []
+    for section in accounts:
+        ending += section.story
+        system_headlines += section.headline
+    ending += _final_leaders(run, end_ns)
 
     # Among equals the last fault counts: earlier ones usually set the stage for it.
     worst = max(reversed(chapters), key=lambda chapter: chapter.severity, default=None)
-    if worst is None or len(own) > 1:
-        ranked = [*own[:1], *lost[:1], *stale, *own[1:], *ending]
+    if worst is None or len(system_headlines) > 1:
+        ranked = [*system_headlines[:1], *lost[:1], *stale, *system_headlines[1:], *ending]
     else:
-        ranked = [worst.sentences[0].text, *lost[:1], *own, *stale, worst.result]
+        ranked = [worst.sentences[0].text, *lost[:1], *system_headlines, *stale, worst.result]
     headline = tuple(dict.fromkeys(filter(None, ranked)))[:2]
 
     remarks = [Remark(text, repeats="acknowledgedWritesKept") for text in lost[:1]]
-    remarks += map(Remark, own)
-    if not lost:  # Reads that miss a lost write are stale too, which is no further news.
+    remarks += map(Remark, system_headlines)
+    if not lost:  # Reads that miss a lost write are stale too, which adds nothing.
         remarks += [Remark(text, repeats="freshReads") for text in stale]
     remarks += [*map(Remark, aftermath), *_remarks_on_faults(chapters)]
 
@@ -119,8 +128,11 @@ def narrate(
 
 def _timeline(chapters: Sequence[_Chapter], accounts: Sequence[ReportSection]) -> list[str]:
     """Returns the dated sentences of the faults and of the systems, in the order of time."""
-    timed = [sentence for chapter in chapters for sentence in chapter.sentences]
-    timed += [sentence for account in accounts for sentence in account.timed]
+    timed: list[Sentence] = []
+    for chapter in chapters:
+        timed += chapter.sentences
+    for section in accounts:
+        timed += section.timed
     # An outage that touches two faults is found twice.
     in_order = sorted(dict.fromkeys(timed), key=lambda sentence: sentence.time_ns)
     timeline = [sentence.text for sentence in in_order[:MAX_SENTENCES]]
@@ -135,10 +147,8 @@ def _losses(run: RecordedRun, lasting: Sequence[Operation], losses: str) -> tupl
         return [], []
     leaders = leadership_periods(run.events, run.record.members.get(run.record.under_load, ()))
     explanation = list(explain_lost_writes(run.kept.gone, leaders, by_own_client=bool(run.record.workload)))
-    return [f"{losses}.", *explanation[:1]], [
-        *explanation[1:],
-        *describe_lost_ending(run.operations, lasting),
-    ]
+    aftermath = [*explanation[1:], *describe_lost_ending(run.operations, lasting)]
+    return [f"{losses}.", *explanation[:1]], aftermath
 
 
 def _remarks_on_faults(chapters: Sequence[_Chapter]) -> Iterator[Remark]:
@@ -153,6 +163,7 @@ def _remarks_on_faults(chapters: Sequence[_Chapter]) -> Iterator[Remark]:
 
 
 def describe_existing(record: RunRecord) -> list[str]:
+    """Returns a sentence about the systems that existed before the run, if there are any."""
     return (
         [f"{was(record.existing)} there before this run, and stayed afterwards."] if record.existing else []
     )
@@ -160,7 +171,7 @@ def describe_existing(record: RunRecord) -> list[str]:
 
 def _chapters(run: RecordedRun, lasting: Sequence[Operation], end_ns: int) -> Iterator[_Chapter]:
     record = run.record
-    faults = []
+    faults: list[tuple[FaultRecord, Window]] = []
     for fault in record.faults:
         if fault.onset is not None:
             start_ns = history_ns(record, fault.onset)
@@ -169,7 +180,7 @@ def _chapters(run: RecordedRun, lasting: Sequence[Operation], end_ns: int) -> It
     faults.sort(key=lambda pair: pair[1].start_ns)
     for index, (fault, window) in enumerate(faults):
         next_ns = faults[index + 1][1].start_ns if index + 1 < len(faults) else max(end_ns, window.end_ns)
-        active = [other for other, its in faults[:index] if its.holds(window.start_ns)]
+        active = [other for other, other_window in faults[:index] if other_window.holds(window.start_ns)]
         chapter = _chapter(run, lasting, window, _leadership(run, fault, active, window, next_ns))
         if fault.cut_edges and any(other.cut_edges for other in active):
             chapter.sentences.insert(1, Sentence(window.start_ns, "An earlier partition was still in place."))
@@ -240,7 +251,7 @@ def _writes_during(
 
 
 def _after_the_heal(run: RecordedRun, lasting: Sequence[Operation], leaders: Leadership) -> list[Sentence]:
-    """An election after the heal may cause an outage of its own."""
+    """Describes who led after the heal, and the outage if an election then caused one."""
     sentences = list(leaders.afterwards())
     if leaders.elected_later:
         gap = longest_write_gap(lasting, Window(leaders.window.end_ns, leaders.until_ns))
@@ -254,14 +265,23 @@ def _is_outage(run: RecordedRun, gap: Window) -> bool:
 
 
 def _outage(run: RecordedRun, gap: Window) -> Sentence:
-    """It is dated by its end, because it begins with the last successful write, which precedes its cause."""
+    """Returns the sentence on an outage, dated by the outage's end.
+
+    The gap begins with the last successful write, so dating it by its start would put it before its cause.
+    """
     return Sentence(gap.end_ns, f"{describe_outage(gap, writes_lost=bool(run.gone))}.")
 
 
 def _was_removed(record: RunRecord, member: str, since_ns: int) -> bool:
-    """A pod that is gone reports no end of its leadership."""
-    removed = (pod for fault in record.faults if fault.replacement for pod in fault.replacement.removed)
-    return any(pod.name == member and history_ns(record, pod.removed_at) > since_ns for pod in removed)
+    """Returns whether the member's pod was removed after this time.
+
+    Such a pod never reports stepping down.
+    """
+    for fault in record.faults:
+        removed = fault.replacement.removed if fault.replacement else ()
+        if any(pod.name == member and history_ns(record, pod.removed_at) > since_ns for pod in removed):
+            return True
+    return False
 
 
 def _final_leaders(run: RecordedRun, end_ns: int) -> Iterator[str]:

@@ -14,34 +14,34 @@ from faultlab_operator.systems.contract import Sentence
 
 
 def describe_removal(fault: FaultRecord, replacement: Replacement, record: RunRecord, window: Window) -> str:
-    """What the fault did, as a clause."""
+    """Describes in a clause how the fault removed pods."""
     length = duration(window.length_ns) if fault.healed_at else "the rest of the run"
     removed = replacement.removed
     if fault.action == "restart":
         pods: list[RemovedPod | SuccessorPod] = [*removed, *replacement.successors]
-        workloads = {pod.workload for pod in pods} | {each.workload for each in replacement.unready}
-        what = f"a rollout of {names(sorted(workloads))} began" if workloads else "a rollout was requested"
+        workloads = {pod.workload for pod in pods} | {unready.workload for unready in replacement.unready}
+        clause = f"a rollout of {names(sorted(workloads))} began" if workloads else "a rollout was requested"
     elif fault.action == "evict" and (chosen := {*(pod.name for pod in removed), *_refused(replacement)}):
         workloads_by_pod = record.workloads | {pod.name: pod.workload for pod in removed}
-        what = f"the eviction of {pods_in_words(sorted(chosen), workloads_by_pod)} was requested"
+        clause = f"the eviction of {pods_in_words(sorted(chosen), workloads_by_pod)} was requested"
         if not removed:
-            what += f", and {_budgets(replacement)} refused it"
+            clause += f", and {_budgets(replacement)} refused it"
     elif removed:
         grace = fault.spec.get("gracePeriod")
-        what = f"{_were(removed)} deleted" + (f" with a grace period of {grace}" if grace else "")
+        clause = f"{_were(removed)} deleted" + (f" with a grace period of {grace}" if grace else "")
     else:
-        what = "a fault began, but removed no pod"
-    return f"{what}; the fault lasted for {length}"
+        clause = "a fault began, but removed no pod"
+    return f"{clause}; the fault lasted for {length}"
 
 
 def describe_succession(
     fault: FaultRecord, replacement: Replacement, record: RunRecord, window: Window
 ) -> Iterator[Sentence]:
-    """When the old pods were gone, and their successors Ready."""
+    """Yields sentences on when the old pods were gone, and when their successors were Ready."""
     if replacement.refused and replacement.removed:
-        later = {pod.name for pod in replacement.removed}.issuperset(_refused(replacement))
-        time_ns = min(history_ns(record, each.refused_at) for each in replacement.refused)
-        what = "delayed an eviction" if later else "refused an eviction to the end"
+        was_only_delayed = {pod.name for pod in replacement.removed}.issuperset(_refused(replacement))
+        time_ns = min(history_ns(record, refusal.refused_at) for refusal in replacement.refused)
+        what = "delayed an eviction" if was_only_delayed else "refused an eviction to the end"
         yield Sentence(max(time_ns, window.start_ns), f"T{_budgets(replacement)[1:]} {what}.")
     if gone := {pod: history_ns(record, pod.gone_at) for pod in replacement.removed if pod.gone_at}:
         time_ns = max(gone.values())
@@ -54,14 +54,15 @@ def describe_succession(
 
 
 def _were(pods: Sequence[RemovedPod | SuccessorPod]) -> str:
+    """Returns the pods' names followed by "was" or "were"."""
     workloads = {pod.name: pod.workload for pod in pods}
     return f"{pods_in_words(sorted(workloads), workloads)} {'was' if len(workloads) == 1 else 'were'}"
 
 
 def _refused(replacement: Replacement) -> set[str]:
-    return {each.name for each in replacement.refused}
+    return {refusal.name for refusal in replacement.refused}
 
 
 def _budgets(replacement: Replacement) -> str:
-    budgets = sorted({each.budget for each in replacement.refused})
+    budgets = sorted({refusal.budget for refusal in replacement.refused})
     return f"the PodDisruptionBudget{'s' if len(budgets) > 1 else ''} {names(budgets)}"

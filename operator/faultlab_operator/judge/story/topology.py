@@ -1,4 +1,4 @@
-"""The shape of a network partition in words, derived from the links that were really cut."""
+"""Describes the shape of a network partition, from the links that were really cut."""
 
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -15,12 +15,12 @@ _NONE: Final[Mapping[str, str]] = MappingProxyType({})
 
 
 def describe_pods(pods: Sequence[str], workloads: Mapping[str, str]) -> str:
-    """Many pods of somebody else's system are counted by workload. The lab's own members are all named."""
+    """Names the pods. Many pods of a user's system are counted by workload instead."""
     return pods_in_words(pods, workloads) if workloads else names(pods)
 
 
 def describe_links(edges: Sequence[CutEdge], workloads: Mapping[str, str] = _NONE) -> str:
-    """`traffic between a and b`, or `traffic from a to b` where the other direction works."""
+    """Returns `traffic between a and b`, or `traffic from a to b` where the other direction works."""
     both, one_way = _bundles(edges)
     clauses = [f"between {_set(a, workloads)} and {_set(b, workloads)}" for a, b in both]
     clauses += [
@@ -31,27 +31,31 @@ def describe_links(edges: Sequence[CutEdge], workloads: Mapping[str, str] = _NON
 
 
 def describe_partition(reachability: Reachability, lasted: str, workloads: Mapping[str, str] = _NONE) -> str:
-    """A clause in the past tense. `lasted` is its duration, as in `for 5.0 s`."""
-    groups, named = reachability.groups(), partial(describe_pods, workloads=workloads)
+    """Describes a partition in a past-tense clause. `lasted` is its duration, as in `for 5.0 s`."""
+    groups, format_pods = reachability.groups(), partial(describe_pods, workloads=workloads)
     if groups is not None and len(groups) == 2:
         small, large = sorted(groups, key=len)
-        return f"{named(small)} {'was' if len(small) == 1 else 'were'} cut off from {named(large)} {lasted}"
+        verb = "was" if len(small) == 1 else "were"
+        return f"{format_pods(small)} {verb} cut off from {format_pods(large)} {lasted}"
     if groups is not None:
-        each = "; ".join(named(group) if len(group) > 1 else f"{group[0]} alone" for group in groups)
-        return f"the network was split into {len(groups)} groups {lasted}: {each}"
+        listing = "; ".join(format_pods(group) if len(group) > 1 else f"{group[0]} alone" for group in groups)
+        return f"the network was split into {len(groups)} groups {lasted}: {listing}"
     both, one_way = _bundles(reachability.edges)
     if len(both) == 1 and not one_way:
         left, right = both[0]
         bridge = [member for member in reachability.members if member not in (*left, *right)]
         who = names(bridge) if len(bridge) <= 2 else "all other members"
-        return f"{named(left)} could not talk to {named(right)} {lasted}, but {who} could talk to both sides"
+        return (
+            f"{format_pods(left)} could not talk to {format_pods(right)} {lasted}, "
+            f"but {who} could talk to both sides"
+        )
     rest = "other links were" if both else "the opposite direction was"
     links = describe_links(reachability.edges, workloads)
     return f"the network dropped {links} {lasted}; {rest} not affected"
 
 
 def label(reachability: Reachability) -> str:
-    """A few words for a chart."""
+    """Returns a few words that label the partition in a chart."""
     groups = reachability.groups()
     if groups is None:
         return "partial partition" if _bundles(reachability.edges)[0] else "one-way partition"
@@ -66,22 +70,27 @@ def _set(group: Group, workloads: Mapping[str, str]) -> str:
 
 
 def _bundles(edges: Sequence[CutEdge]) -> tuple[list[tuple[Group, Group]], list[tuple[Group, Group]]]:
-    """Links cut in both directions, each once, and links cut in one, as pairs of sources and targets."""
+    """Returns the links cut in both directions, and those cut in only one, as (sources, targets) pairs.
+
+    A link that is cut in both directions is listed only once.
+    """
     cut = {(edge.source, edge.target) for edge in edges}
     mutual = {(source, target) for source, target in cut if (target, source) in cut}
-    both, covered = [], set[str]()
+    both: list[tuple[Group, Group]] = []
+    covered: set[str] = set()
     for sources, targets in _by_targets(mutual):
-        if left := tuple(target for target in targets if target not in covered):
-            both.append((sources, left))
+        if remaining := tuple(target for target in targets if target not in covered):
+            both.append((sources, remaining))
         covered.update(sources)
     return both, _by_targets(cut - mutual)
 
 
 def _by_targets(cut: set[tuple[str, str]]) -> list[tuple[Group, Group]]:
+    """Groups the sources that have the same targets, and returns (sources, targets) pairs."""
     targets: dict[str, Group] = {}
     for source, target in sorted(cut):
         targets[source] = (*targets.get(source, ()), target)
     sources: dict[Group, Group] = {}
-    for source, own in targets.items():
-        sources[own] = (*sources.get(own, ()), source)
-    return [(group, own) for own, group in sources.items()]
+    for source, source_targets in targets.items():
+        sources[source_targets] = (*sources.get(source_targets, ()), source)
+    return [(group, group_targets) for group_targets, group in sources.items()]

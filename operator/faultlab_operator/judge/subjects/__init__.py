@@ -8,7 +8,7 @@ from faultlab_operator.judge.subjects.store import Store
 
 
 def subject_of(measured: Measurements) -> Subject:
-    """Chooses by who wrote the run's history."""
+    """Returns the subject of a run, chosen by who wrote the run's history."""
     if not measured.record.has_load:
         return OwnClients(measured)
     return Service(measured) if measured.record.of_requests else Store(measured)

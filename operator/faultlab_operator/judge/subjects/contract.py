@@ -1,4 +1,4 @@
-"""What the judge asks of a store, a service, or any other subject of a run."""
+"""The interface through which the judge treats a store, a service, or any other subject of a run."""
 
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple, Protocol
@@ -14,11 +14,11 @@ from faultlab_operator.systems.contract import ReportSection
 
 
 class Description(NamedTuple):
-    """A subject's part of the verdict document."""
+    """What a subject contributes to the verdict document."""
 
     story: Story
     figures: tuple[Figure, ...] = ()
-    """What its clients noticed."""
+    """The figures on what the subject's clients noticed."""
     notes: tuple[str, ...] = ()
     """What a reader must know to interpret the figures."""
     tables: tuple[TableRecord, ...] = ()
@@ -28,11 +28,14 @@ class Description(NamedTuple):
 
 
 class Subject(Protocol):
-    """One is made for each run, from its `Measurements`. It adds its own measurements, doubts and words."""
+    """What a run has tested. It adds its own measurements, doubts and description to the verdict.
+
+    One subject is created for each run, from the run's `Measurements`.
+    """
 
     @property
     def times(self) -> Mapping[str, Measure]:
-        """Each of `MEASURES` by its name, or why this run has none."""
+        """The value of each of `MEASURES` by its name, or why this run has none."""
 
     @property
     def steady_state(self) -> SteadyState:
@@ -40,13 +43,13 @@ class Subject(Protocol):
 
     @property
     def unready(self) -> Sequence[Unready]:
-        """The containers that were not ready at the end, and that `doubts` does not cover."""
+        """The containers that were not ready at the end, and that `find_doubts` does not cover."""
 
     def load_shortfalls(self) -> list[Reason]:
-        """Returns why the load proves too little. Only asked if the run started and was not aborted."""
+        """Returns why the load proves too little. Called only if the run started and was not aborted."""
 
     def doubts(self) -> list[Reason]:
-        """Returns all its other doubts."""
+        """Returns the subject's doubts other than those about the load."""
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
-        """Tells what happened. `sections` are what the systems and the checks have to say."""
+        """Describes what happened. `sections` are the report sections of the systems and the checks."""

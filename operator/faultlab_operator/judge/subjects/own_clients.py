@@ -12,7 +12,7 @@ from faultlab_operator.systems.contract import ReportSection
 
 
 class OwnClients:
-    """A `Subject`. Only the systems' own checks can tell whether their clients did enough."""
+    """The `Subject` of a run without a load. Only the systems' checks know if their clients did enough."""
 
     def __init__(self, measured: Measurements) -> None:
         self._measured = measured

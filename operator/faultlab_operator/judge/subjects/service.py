@@ -17,17 +17,20 @@ from faultlab_operator.systems.contract import ReportSection
 
 
 class Service:
-    """A `Subject`."""
+    """The `Subject` of a run whose load sends requests to a service."""
 
     def __init__(self, measured: Measurements) -> None:
         self._measured = measured
         self.times = not_measurable("this run's load sent requests, not writes to a store")
         self.steady_state = ServiceState(measured.run, measured.faults, measured.load_changes)
         # A service's crashes are a doubt whatever the scenario expects.
-        self.unready = [each for each in measured.record.unready if each.state != "crashed"]
+        self.unready = [container for container in measured.record.unready if container.state != "crashed"]
 
     def load_shortfalls(self) -> list[Reason]:
-        """Whether there were enough requests depends on the bound, so each check decides that itself."""
+        """Returns the doubts about the warm-up and about stalls of the load.
+
+        Whether there were enough requests depends on the bound, so each check decides that itself.
+        """
         return [*warm_up_shortfalls(self._measured), *load_stood_still(self._measured)]
 
     def doubts(self) -> list[Reason]:
@@ -36,11 +39,11 @@ class Service:
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         del sections  # A service's story is about its requests alone.
         measured = self._measured
-        account = ServiceAccount(measured.record, self.steady_state, measured.run.events)
+        narrator = ServiceAccount(measured.record, self.steady_state, measured.run.events)
         steady, has_faults = self.steady_state, bool(measured.record.faults)
         connections = steady.new_connections.figures(steady.timeline, has_faults=has_faults)
-        service = replace(account.figures(), connections=connections)
-        tables = (*account.tables(), *connection_tables(connections, has_faults=has_faults))
+        service = replace(narrator.figures(), connections=connections)
+        tables = (*narrator.tables(), *connection_tables(connections, has_faults=has_faults))
         return Description(
-            account.story(), figures=tuple(of_service(service)), tables=tables, service=service
+            narrator.story(), figures=tuple(of_service(service)), tables=tables, service=service
         )

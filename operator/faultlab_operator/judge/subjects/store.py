@@ -1,6 +1,7 @@
 """A store, whose load reads and writes keys with the lab's clients or with the user's own."""
 
 from collections.abc import Sequence
+from itertools import chain
 from typing import Final
 
 from faultlab.contract.load import LoadConfig
@@ -31,26 +32,26 @@ from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.contract import ReportSection
 
 REPLACEMENT_NS: Final = 10 * NS_PER_S
-"""A fault that replaces pods cannot be made to last longer, so this much time counts towards its load."""
+"""The time in which operations are counted for a fault that replaces pods, which cannot be extended."""
 _AFTER_THE_FAULTS: Final = {"Heal": "the heal", "Settle": "the settling"}
 
 
 class Store:
-    """A `Subject`."""
+    """The `Subject` of a run whose load reads and writes a store."""
 
     def __init__(self, measured: Measurements) -> None:
         self._measured, self._record = measured, measured.record
         self._operations = measured.run.operations
         has_leaders = bool(measured.elections.events)
-        writes = Measured(
+        inputs = Measured(
             measured.record, measured.lasting, has_leaders, measured.own_failover, measured.elections.events
         )
-        self.times = take_all(writes, measured.faults, measured.baseline)
+        self.times = take_all(inputs, measured.faults, measured.baseline)
         self.steady_state = SteadyState(measured.run, measured.faults, measured.load_changes)
         self.unready = measured.record.unready
 
     def load_shortfalls(self) -> list[Reason]:
-        """The load may have been too slow, too light, or not at every side of a cut."""
+        """Returns the reasons if the load was too slow, too light, or absent from one side of a cut."""
         measured, record = self._measured, self._record
         faults = self._faults_under_load()
         baseline = steady_window(
@@ -71,7 +72,7 @@ class Store:
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         measured, record = self._measured, self._record
-        # A system with several leaders tells of their failovers itself.
+        # A system with several leaders reports their failovers itself.
         failover_ms = self.times["failover"].ms if measured.own_failover is None else None
         notes = calibration_notes(
             record.scenario_spec.load.steady_arrival,
@@ -109,7 +110,7 @@ class Store:
 
     def _too_few_operations(self, fault: FaultWindow) -> list[Reason]:
         record, window = self._record, fault.window
-        if any(each.replacement for each in record.faults if each.name == fault.name):
+        if any(recorded.replacement for recorded in record.faults if recorded.name == fault.name):
             window = Window(window.start_ns, max(window.end_ns, window.start_ns + REPLACEMENT_NS))
         needed = (
             record.scenario_spec.minimum_operations_per_fault or record.load_profile.min_operations_per_fault
@@ -117,35 +118,39 @@ class Store:
         return too_little_load(self._operations, window, _sides(record, fault), fault.name, needed)
 
     def _sides_without_clients(self, faults: Sequence[FaultWindow], baseline: Window) -> list[Reason]:
-        """Watches each fault with the sides of its cut, then the heal and the settling with all sides."""
+        """Checks that clients were active on each side during each fault, the heal and the settling."""
         record, changes = self._record, self._measured.load_changes
-        gathered = self._clients_gather(baseline)
+        follow_leaders = self._clients_gather(baseline)
         watched = [
-            CoverageWindow(fault.name, fault.window, () if gathered else _sides(record, fault))
+            CoverageWindow(fault.name, fault.window, () if follow_leaders else _sides(record, fault))
             for fault in faults
         ]
         if load_end(changes) is None:  # Otherwise the heal and the settling came after it.
-            every_side = tuple(dict.fromkeys(side for each in watched for side in each.sides))
+            every_side = tuple(dict.fromkeys(chain.from_iterable(period.sides for period in watched)))
             for phase in record.phases:
                 if phase.name in _AFTER_THE_FAULTS and phase.ended_at is not None:
                     window = Window(history_ns(record, phase.started_at), history_ns(record, phase.ended_at))
                     watched.append(CoverageWindow(_AFTER_THE_FAULTS[phase.name], window, every_side))
-        held_up = [Window(each.time_ns, each.time_ns + each.lasted_ns) for each in changes if each.lasted_ns]
-        return uncovered_sides(self._operations, watched, baseline, _longest_operation_ns(record), held_up)
+        stalls = [
+            Window(change.time_ns, change.time_ns + change.lasted_ns)
+            for change in changes
+            if change.lasted_ns
+        ]
+        return uncovered_sides(self._operations, watched, baseline, _longest_operation_ns(record), stalls)
 
     def _clients_gather(self, baseline: Window) -> bool:
-        """Whether clients go to the leaders by design, so that other members rightly have none."""
+        """Returns whether clients go to the leaders by design, so that other members rightly have none."""
         if self._measured.elections.several_leaders:
             return True
         if any(system.spec.get("onFollower") == "redirect" for system in self._record.scenario_spec.systems):
             return True
-        # The clients of a Redis with replicas all ask its primary.
+        # The clients of a Redis with replicas all use its primary.
         return len({operation.member for operation in invoked_within(self._operations, baseline)}) == 1
 
 
 def _extension_notes(record: RunRecord) -> list[str]:
     """Returns a note for each fault of the timeline that lasted longer than written."""
-    notes = []
+    notes: list[str] = []
     for index, entry in enumerate(record.scenario_spec.timeline):
         fault = next((fault for fault in record.faults if fault.name.endswith(f"-fault-{index + 1}")), None)
         written, actual = entry.fault.spec.duration, None if fault is None else fault.spec.get("duration")

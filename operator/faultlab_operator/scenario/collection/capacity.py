@@ -1,4 +1,4 @@
-"""Whether a run's history fits into the load pod and the artifact store, and making room for a long one."""
+"""Decides whether a run's history fits into the load pod and the artifact store, and makes room for it."""
 
 from faultlab_operator.core import Settings
 from faultlab_operator.loads.pod import HISTORY_VOLUME_GIB
@@ -13,14 +13,14 @@ _GIB = 1 << 30
 
 
 def most_operations(settings: Settings) -> int:
-    """The number of operations in the longest history that can be collected, less 5 % for the run's end."""
+    """Returns how many operations the largest history can have, less 5 % for the run's end."""
     return int(0.95 * min(longest_history(settings), HISTORY_VOLUME_GIB * _GIB) / BYTES_PER_OPERATION)
 
 
 def will_not_fit(spec: ScenarioSpec, settings: Settings) -> list[str]:
-    """The refusal of a run whose history would be too long; empty if it fits, or its rate is not known."""
-    operations, most = _expected_operations(spec), most_operations(settings)
-    if operations <= most:
+    """Returns an error if the run's history would be too long. Empty if it fits, or its rate is unknown."""
+    operations, limit = _expected_operations(spec), most_operations(settings)
+    if operations <= limit:
         return []
     size_gib = operations * BYTES_PER_OPERATION / _GIB
     advice = "use a shorter run or a lower arrival.operationsPerSecond"
@@ -28,7 +28,7 @@ def will_not_fit(spec: ScenarioSpec, settings: Settings) -> list[str]:
         advice += ", or raise FAULTLAB_KEEP_BYTES (artifacts.keep.bytes in the chart)"
     return [
         f"the run would record about {operations:,} operations ({size_gib:.1f} GiB), and there is room for "
-        f"{most:,}: {advice}"
+        f"{limit:,}: {advice}"
     ]
 
 
@@ -61,7 +61,7 @@ def _expected_operations(spec: ScenarioSpec) -> int:
 
 
 def _weighted_seconds(shape: Shape | None, seconds: float) -> float:
-    """How long the plain rate takes for the operations that the shape offers in `seconds`."""
+    """Returns how long the base rate would take to send what the shape sends in `seconds`."""
     if shape is None:
         return seconds
     if shape.waves is not None:

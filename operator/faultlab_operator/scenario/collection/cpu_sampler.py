@@ -20,9 +20,9 @@ log = logging.getLogger(__name__)
 
 INTERVAL_S: Final = 1.0
 TIMEOUT_MS: Final = 3000
-"""A machine that is too busy to answer at once is the one to measure."""
+"""A generous timeout, because a machine that is too busy to respond at once is the one to measure."""
 MOST_READINGS: Final = 3600
-"""For each machine. Beyond that every other one is dropped."""
+"""The limit for each machine. Beyond it, every second reading is dropped."""
 MIN_CPU_DEMAND: Final = 0.8
 """A pod is CPU-bound if it runs or waits for a CPU for this share of the time, as most do while starting."""
 MAX_CPU_BOUND_PODS: Final = 16
@@ -48,7 +48,7 @@ class MachineMeter:
         self._least_gap_ns = 0
 
     def add(self, time_ns: int, by_node: Mapping[str, CpuCounters]) -> None:
-        """`time_ns` is the wall time."""
+        """Adds a reading from the counters of the machine's nodes. `time_ns` is the wall time."""
         earlier, self._counters = self._counters, dict(by_node)
         if self._latest is None:
             self._keep(CpuReading(time_ns, 0.0, 0.0, 0.0))
@@ -65,7 +65,9 @@ class MachineMeter:
         waiting_s = min(waiting_s + stolen_s / now.cores, length_s)
         outside_s = max(now.busy_s - before.busy_s - own_s, 0.0) + stolen_s
         nodes = by_node.keys() & earlier.keys()
-        pods = [pod for node in nodes for pod in _diff_pods(earlier[node], by_node[node])]
+        pods: list[_PodUsage] = []
+        for node in nodes:
+            pods.extend(_diff_pods(earlier[node], by_node[node]))
         # A thread that ends takes its counters along, and then its pod's wait is unknown.
         measured = [pod for pod in pods if pod.timeslices > 0 and pod.waited_s >= 0]
         queued_s = stolen_s + sum(pod.waited_s for pod in measured)
@@ -97,13 +99,16 @@ class MachineMeter:
 
 
 def _own_s(before: CpuCounters, now: CpuCounters) -> float:
-    """What the run used on one node. A pod whose container has ended counts nothing for that interval."""
+    """Returns the CPU seconds that the run used on one node between two readings.
+
+    A pod whose container has ended counts nothing for that interval.
+    """
     used = [now.agent_s - before.agent_s]
     used += [total - before.pods_s[pod] for pod, total in now.pods_s.items() if pod in before.pods_s]
     # A new pod's start-up is the run's own too. One with more time than the machine had is only newly listed.
     busy_s = now.busy_s - before.busy_s
     used += [total for pod, total in now.pods_s.items() if pod not in before.pods_s and total <= busy_s]
-    return sum(max(each, 0.0) for each in used)
+    return sum(max(seconds, 0.0) for seconds in used)
 
 
 def _diff_pods(before: CpuCounters, now: CpuCounters) -> Iterator[_PodUsage]:
@@ -134,7 +139,7 @@ class CpuSampler:
         self._task: asyncio.Task[None] | None = None
 
     def start(self) -> None:
-        """Repeatable."""
+        """Starts sampling. Later calls do nothing."""
         if self._task is None and self._agents is not None:
             self._task = asyncio.create_task(self._sample_forever(self._agents))
 
@@ -148,11 +153,11 @@ class CpuSampler:
     async def _sample_forever(self, agents: Agents) -> None:
         while True:
             on_node: defaultdict[str, list[PodRef]] = defaultdict(list)
-            for at in filter(None, map(located_network, self._pods())):
-                on_node[at.node].append(at.ref)
-            answers = await asyncio.gather(*(_read(agents, *each) for each in on_node.items()))
+            for location in filter(None, map(located_network, self._pods())):
+                on_node[location.node].append(location.ref)
+            responses = await asyncio.gather(*(_read(agents, node, pods) for node, pods in on_node.items()))
             by_machine: defaultdict[str, dict[str, CpuCounters]] = defaultdict(dict)
-            for node, counters in zip(on_node, answers, strict=True):
+            for node, counters in zip(on_node, responses, strict=True):
                 if counters is not None:
                     by_machine[counters.machine][node] = counters
             for machine, by_node in by_machine.items():

@@ -15,7 +15,7 @@ INTERVAL_S: Final = 0.25
 LONGEST_GAP_NS: Final = 3 * NS_PER_S
 """Between readings that are further apart, a pod may have left and come back unseen."""
 MOST_CHANGES: Final = 20_000
-"""The recording ends there."""
+"""The recording ends after this many changes."""
 
 
 class EndpointsLog:
@@ -29,7 +29,7 @@ class EndpointsLog:
         self._read_ns = 0
 
     def add(self, time_ns: int, slices: Iterable[Mapping[str, Any]]) -> None:
-        """`time_ns` is the wall time."""
+        """Adds a reading of the Service's EndpointSlices. `time_ns` is the wall time."""
         if len(self._changes) >= MOST_CHANGES:
             return
         if self._changes and time_ns - self._read_ns > LONGEST_GAP_NS:
@@ -47,19 +47,18 @@ class EndpointsLog:
 
 
 def _endpoints_in(slices: Iterable[Mapping[str, Any]]) -> tuple[set[str], set[str]]:
-    """Returns the ready endpoints and the others that may get connections.
+    """Returns the ready endpoints, and the others that may still get connections.
 
-    They go by their pods' names, because a pod is in a slice for each address family, and can be in two while
-    it is moved between them.
+    Endpoints are identified by their pods' names, because a pod is in a slice for each address family, and
+    can be in two while it is moved between them.
     """
     ready, draining = set[str](), set[str]()
-    for piece in slices:
-        for endpoint in piece.get("endpoints") or ():
+    for endpoint_slice in slices:
+        for endpoint in endpoint_slice.get("endpoints") or ():
             name = (endpoint.get("targetRef") or {}).get("name") or ",".join(endpoint.get("addresses") or ())
             conditions = endpoint.get("conditions") or {}
-            is_listed = (
-                conditions.get("ready") is not False
-            )  # The API says to take an unknown state for ready.
+            # The API says to take an unknown state for ready.
+            is_listed = conditions.get("ready") is not False
             # With `publishNotReadyAddresses` all are listed as ready, and only `serving` has the pod's state.
             if is_listed and conditions.get("serving") is not False and not conditions.get("terminating"):
                 ready.add(name)
@@ -77,7 +76,7 @@ class EndpointsSampler:
         self._task: asyncio.Task[None] | None = None
 
     def start(self, service: str) -> None:
-        """Repeatable."""
+        """Starts reading the endpoints of this Service. Later calls do nothing."""
         if self._log is None:
             self._log = EndpointsLog(service)
             self._task = asyncio.create_task(self._read_forever(self._log))
@@ -87,7 +86,7 @@ class EndpointsSampler:
             self._task.cancel()
 
     def record(self) -> EndpointsRecord | None:
-        """None if it was never started."""
+        """Returns the changes so far, or None if the sampler was never started."""
         return None if self._log is None else self._log.record()
 
     async def _read_forever(self, log: EndpointsLog) -> None:

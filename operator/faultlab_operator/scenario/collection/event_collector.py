@@ -22,13 +22,13 @@ _COMMON_STATUS_FIELDS: Final = frozenset({"conditions", "observedGeneration"})
 _SAMPLED_FIGURES: Final = frozenset(name for name, figure in FIGURES.items() if figure.by.sampled)
 _SAMPLE_INTERVAL: Final = timedelta(milliseconds=400)
 _MAX_SAMPLES: Final = 3000
-"""For each member. Long runs are sampled less often, to leave room for their other events."""
+"""The limit for each member. Long runs are sampled less often, to leave room for their other events."""
 _UNTIL_UP: Final = (None, "Pending", "Deploy", "Healthy")
 _BEFORE_FAULTS: Final = (*_UNTIL_UP, "Setup", "WarmUp")
 
 
 class EventCollector:
-    """One run's. Close it when the run is over."""
+    """Collects the member events of one run. Close it when the run is over."""
 
     def __init__(self, services: Services, recorder: Recorder) -> None:
         self.found: dict[Key, Mapping[str, Any]] = {}
@@ -48,11 +48,11 @@ class EventCollector:
         self._introduced: set[tuple[Key, str]] = set()
 
     def refresh(self, scenario: Scenario) -> None:
-        """Records the members' events of every system that this run owns or uses.
+        """Subscribes to the member events of each system that this run owns or uses.
 
-        Before that an earlier one of its name may still be followed, whose elections would be held against
-        this run. The system's reconciler forgets that one before it says more of its own than that it is not
-        ready.
+        For a system that the run creates, this waits until its status has more than the common fields. Until
+        then the hub may still follow an earlier system of the same name, whose elections would be held
+        against this run.
         """
         cache = self._services.cache
         own = own_systems(scenario)
@@ -68,11 +68,11 @@ class EventCollector:
         if scenario.status.phase in _BEFORE_FAULTS:
             for key in external_systems(scenario):
                 self._introduce(key)
-        if any(each.check in _SAMPLED_FIGURES for each in scenario.spec.expectations):
+        if any(expectation.check in _SAMPLED_FIGURES for expectation in scenario.spec.expectations):
             self._sample(scenario)
 
     def lost_events(self) -> bool:
-        """Whether any member events of this run were lost."""
+        """Returns whether any member events of this run were lost."""
         hub = self._services.members
         return any(hub.lost_events(key) > self._lost_before[key] for key in self._unsubscribe)
 
@@ -137,7 +137,7 @@ class EventCollector:
         self._unsubscribe[system] = hub.subscribe(system, on_event)
 
     def _introduce(self, external: Key) -> None:
-        """Tells what each member is when the run begins, once that is known."""
+        """Records the state of each member of an external system at the run's start, once it is known."""
         for name, view in self._services.members.statuses(external).items():
             if view.status is not None and view.reachable and (external, name) not in self._introduced:
                 self._introduced.add((external, name))

@@ -26,7 +26,7 @@ def seen_by(hub: LoadsHub, namespace: str, pods: tuple[str, ...]) -> dict[str, L
 
 
 class Writers:
-    """One run's. Close it when the run is over."""
+    """The pods of one run that write their own histories. Close it when the run is over."""
 
     def __init__(self, services: Services, namespace: str) -> None:
         self._services = services
@@ -35,7 +35,7 @@ class Writers:
         self._ended: set[str] = set()
 
     def refresh(self, pods: tuple[str, ...]) -> LoadSeen:
-        """Follows the pods that run, and says what they are together."""
+        """Follows the pods that are running, and returns their combined state as that of one load."""
         hub = self._services.loads
         for pod in pods:
             status = (self._services.cache.get("Pod", self._namespace, pod) or {}).get("status") or {}
@@ -51,7 +51,7 @@ class Writers:
         return LoadSeen(exists=True, status=known, failed=failed)
 
     async def finish(self) -> None:
-        """Has all of them come to an end. Raises MemberUnreachable."""
+        """Tells all writers to finish. Raises MemberUnreachable."""
         hub = self._services.loads
         await asyncio.gather(*(hub.finish(self._namespace, hub_name_of(pod)) for pod in self._there))
 
@@ -60,28 +60,33 @@ class Writers:
         return [pod for pod in self._hurry if pod not in self._ended]
 
     async def fetch(self, path: Path, *, longest: int, timeout_s: float) -> tuple[int, int]:
-        """Writes all histories into `path` as one; its size in bytes, and the wall time of its 0 in
-        nanoseconds. Saves Locust's files beside it. Raises as `LoadsHub.fetch_history`."""
+        """Merges all histories into `path`, and saves Locust's files beside it.
+
+        Returns the merged history's size in bytes, and the wall time of its 0 in nanoseconds. Raises what
+        `LoadsHub.fetch_history` raises.
+        """
         if not self._there:
             raise MemberUnreachable("no pod with a history is left")
-        hub, each = self._services.loads, longest // max(1, len(self._there))
-        parts = {pod: path.with_name(f"{path.name}.{pod}") for pod in self._there}
+        hub, bytes_per_pod = self._services.loads, longest // max(1, len(self._there))
+        paths = {pod: path.with_name(f"{path.name}.{pod}") for pod in self._there}
         try:
-            for pod, part in parts.items():
+            for pod, pod_path in paths.items():
                 name = hub_name_of(pod)
-                await hub.fetch_history(self._namespace, name, part, longest=each, timeout_s=timeout_s)
-            statuses = seen_by(hub, self._namespace, tuple(parts))
+                await hub.fetch_history(
+                    self._namespace, name, pod_path, longest=bytes_per_pod, timeout_s=timeout_s
+                )
+            statuses = seen_by(hub, self._namespace, tuple(paths))
             await self._save_locust_files(path.parent)
-            place = placed({pod: status for pod, status in statuses.items() if status is not None})
+            alignment = placed({pod: status for pod, status in statuses.items() if status is not None})
             try:
-                return await asyncio.to_thread(merge, parts, place, path), place.first_ns
+                return await asyncio.to_thread(merge, paths, alignment, path), alignment.first_ns
             except HistoryError as error:
                 raise MemberUnreachable(f"a history cannot be read: {error}") from error
             except OSError as error:
                 raise StorageError.after(error, "the history could not be kept") from error
         finally:
-            for part in parts.values():
-                part.unlink(missing_ok=True)
+            for pod_path in paths.values():
+                pod_path.unlink(missing_ok=True)
 
     async def _save_locust_files(self, directory: Path) -> None:
         """A run has one set of these files. With several dashboards, they are the first system's."""
@@ -96,6 +101,6 @@ class Writers:
                 return
 
     def close(self) -> None:
-        for pod, hurry in self._hurry.items():
-            hurry.close()
+        for pod, polling in self._hurry.items():
+            polling.close()
             self._services.loads.forget(self._namespace, hub_name_of(pod))

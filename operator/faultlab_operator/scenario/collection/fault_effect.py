@@ -9,13 +9,15 @@ MAX_EDGES = 512
 
 
 def effect_of(fault: FaultRecord) -> FaultEffect | None:
-    """Returns None for a fault that replaces pods: its end undoes nothing."""
+    """Returns whom the fault killed or cut off. Returns None if it replaces pods: its end undoes nothing."""
     if fault.replacement is not None:
         return None
     if fault.action == "kill":
         return FaultEffect(killed=tuple(sorted(fault.onsets or fault.pods or ())))
     if 0 < len(fault.cut_edges) <= MAX_EDGES:
-        members = sorted({end for edge in fault.cut_edges for end in (edge.source, edge.target)})
+        members = sorted(
+            {edge.source for edge in fault.cut_edges} | {edge.target for edge in fault.cut_edges}
+        )
         sides = Reachability(members, fault.cut_edges).groups()
         if sides is not None and len(sides) == 2:
             smaller, larger = sorted(sides, key=len)

@@ -1,8 +1,8 @@
 """Merges concurrently recorded histories into one.
 
-CLOCK_MONOTONIC is one for all processes of a kernel, so where statuses show that they share it, events of
-different processes are in their true order. Else wall clocks place them, and each event says how uncertain
-that is. Pure, but for the files.
+All processes of a kernel share CLOCK_MONOTONIC. If the writers' statuses show that they do, events of
+different processes are in their true order. Otherwise wall clocks align them, and each event says how
+uncertain that is. Pure, apart from the files.
 """
 
 import heapq
@@ -38,57 +38,57 @@ class Placed(NamedTuple):
 
 def placed(statuses: Mapping[str, LoadStatus]) -> Placed:
     """Aligns the histories by their writers' clock readings; needs at least one writer."""
-    boots_ns = [wall_ns(each.wall_time) - each.monotonic_ns for each in statuses.values()]
+    boots_ns = [wall_ns(status.wall_time) - status.monotonic_ns for status in statuses.values()]
     if max(boots_ns) - min(boots_ns) > ONE_KERNEL_NS:
-        return Placed({name: load_start_wall_ns(each) for name, each in statuses.items()}, WALL_CLOCKS_NS)
+        return Placed({name: load_start_wall_ns(status) for name, status in statuses.items()}, WALL_CLOCKS_NS)
     boot_ns = min(boots_ns)
-    return Placed({name: boot_ns + each.started_at_monotonic_ns for name, each in statuses.items()}, 0)
+    return Placed({name: boot_ns + status.started_at_monotonic_ns for name, status in statuses.items()}, 0)
 
 
 def as_one(statuses: Mapping[str, LoadStatus | None]) -> LoadStatus | None:
-    """Returns the writers' statuses as that of one load, or None until all have answered.
+    """Returns the writers' statuses as that of one load, or None until all have responded.
 
     That load runs once all writers do, and has finished when all have.
     """
-    known = {name: each for name, each in statuses.items() if each is not None}
+    known = {name: status for name, status in statuses.items() if status is not None}
     if len(known) < len(statuses) or not known:
         return None
-    some = list(known.values())
-    first = some[0]
+    writers = list(known.values())
+    first = writers[0]
     return LoadStatus(
         name=", ".join(known),
-        phase=_phase({each.phase for each in some}),
-        ok=sum(each.ok for each in some),
-        fail=sum(each.fail for each in some),
-        info=sum(each.info for each in some),
-        missed=sum(each.missed for each in some),
-        users=sum(each.users for each in some),
-        window=_window([each.window for each in some]),
+        phase=_phase({status.phase for status in writers}),
+        ok=sum(status.ok for status in writers),
+        fail=sum(status.fail for status in writers),
+        info=sum(status.info for status in writers),
+        missed=sum(status.missed for status in writers),
+        users=sum(status.users for status in writers),
+        window=_window([status.window for status in writers]),
         monotonic_ns=first.monotonic_ns,
         wall_time=first.wall_time,
         started_at_monotonic_ns=first.monotonic_ns - (wall_ns(first.wall_time) - placed(known).first_ns),
-        running_since_monotonic_ns=_running_since_ns(some),
-        message="; ".join(each.message for each in some if each.message),
-        unread=sum(each.unread for each in some),
+        running_since_monotonic_ns=_running_since_ns(writers),
+        message="; ".join(status.message for status in writers if status.message),
+        unread=sum(status.unread for status in writers),
     )
 
 
 def _window(windows: Sequence[LoadWindow]) -> LoadWindow:
     """Adds up the rates and counts. Percentiles cannot be added, so each is that of the slowest writer."""
     return LoadWindow(
-        operations_per_second=sum(each.operations_per_second for each in windows),
-        writes_offered_per_second=sum(each.writes_offered_per_second for each in windows),
-        ok=sum(each.ok for each in windows),
-        fail=sum(each.fail for each in windows),
-        info=sum(each.info for each in windows),
-        p50_ms=max((each.p50_ms for each in windows if each.p50_ms is not None), default=None),
-        p99_ms=max((each.p99_ms for each in windows if each.p99_ms is not None), default=None),
+        operations_per_second=sum(window.operations_per_second for window in windows),
+        writes_offered_per_second=sum(window.writes_offered_per_second for window in windows),
+        ok=sum(window.ok for window in windows),
+        fail=sum(window.fail for window in windows),
+        info=sum(window.info for window in windows),
+        p50_ms=max((window.p50_ms for window in windows if window.p50_ms is not None), default=None),
+        p99_ms=max((window.p99_ms for window in windows if window.p99_ms is not None), default=None),
     )
 
 
 def _running_since_ns(statuses: Sequence[LoadStatus]) -> int | None:
     """Returns when the last writer began to run, on the first status's clock; None until all run."""
-    running_ns = []
+    running_ns: list[int] = []
     for status in statuses:
         if status.running_since_monotonic_ns is None:
             return None
@@ -99,8 +99,8 @@ def _running_since_ns(statuses: Sequence[LoadStatus]) -> int | None:
 def _phase(phases: set[LoadPhase]) -> LoadPhase:
     if len(phases) == 1:
         return phases.pop()
-    first: tuple[LoadPhase, ...] = ("failed", "starting", "stopped")
-    return next((phase for phase in first if phase in phases), "finishing")
+    by_priority: tuple[LoadPhase, ...] = ("failed", "starting", "stopped")
+    return next((phase for phase in by_priority if phase in phases), "finishing")
 
 
 def merge(parts: Mapping[str, Path], place: Placed, path: Path) -> int:
@@ -111,7 +111,7 @@ def merge(parts: Mapping[str, Path], place: Placed, path: Path) -> int:
     """
     numbers: dict[tuple[str, int | str], int] = {}
 
-    def moved(name: str) -> Iterator[Event]:
+    def read_shifted(name: str) -> Iterator[Event]:
         later_ns = place.starts_ns[name] - place.first_ns
         for event in read_events(parts[name]):
             yield msgspec.structs.replace(
@@ -121,9 +121,9 @@ def merge(parts: Mapping[str, Path], place: Placed, path: Path) -> int:
                 uncertainty_ns=event.uncertainty_ns + place.uncertainty_ns,
             )
 
-    whole = path.with_name(f"{path.name}.whole")
+    temporary = path.with_name(f"{path.name}.whole")
     try:
-        write_events(whole, heapq.merge(*map(moved, parts), key=lambda event: event.time))
-        return whole.replace(path).stat().st_size
+        write_events(temporary, heapq.merge(*map(read_shifted, parts), key=lambda event: event.time))
+        return temporary.replace(path).stat().st_size
     finally:
-        whole.unlink(missing_ok=True)
+        temporary.unlink(missing_ok=True)

@@ -18,7 +18,7 @@ from faultlab_operator.runs.record import LOCUST_FILES, replace_file
 log = logging.getLogger(__name__)
 
 LONGEST: Final = 4 * 1024**2
-"""Bytes of one file; the page that Locust makes begins at about one million."""
+"""The size limit of one file. Locust's report alone takes about a megabyte."""
 _ICONS: Final = re.compile(rb'<link rel="shortcut icon"[^>]*>')
 _NO_MEMORY: Final = b"""<head>
     <script>
@@ -30,10 +30,10 @@ _NO_MEMORY: Final = b"""<head>
 
 
 def alone(page: bytes) -> bytes:
-    """Locust's report as a file of its own.
+    """Returns Locust's HTML report in a form that works as a local file.
 
-    It asks for icons that only Locust has, and wants to remember which colours somebody likes, which a page
-    without an origin may not.
+    The original links to icons that only Locust serves. It also keeps the colour theme in localStorage, which
+    a page without an origin may not use.
     """
     return _ICONS.sub(b"", page).replace(b"<head>", _NO_MEMORY, 1)
 
@@ -41,17 +41,17 @@ def alone(page: bytes) -> bytes:
 async def keep_locust_files(
     loads: LoadsHub, namespace: str, name: str, directory: Path, *, with_log: bool = False
 ) -> None:
-    """Writes each file that the load's page gives into the run's directory. Only some loads serve a log."""
+    """Downloads Locust's report files into the run's directory. Only some loads serve a log."""
 
-    async def keep(file: str, path: str) -> None:
+    async def save(file: str, path: str) -> None:
         try:
             body = await loads.fetch_page(namespace, name, path, longest=LONGEST)
-            kept = alone(body) if file.endswith(".html") else body
+            content = alone(body) if file.endswith(".html") else body
             if file.endswith(".csv"):
-                kept = await asyncio.to_thread(without_formulas, body)
-            await asyncio.to_thread(replace_file, directory / file, kept)
+                content = await asyncio.to_thread(without_formulas, body)
+            await asyncio.to_thread(replace_file, directory / file, content)
         except (MemberUnreachable, OSError) as error:
             log.info("the run goes without %s: %s", file, error)
 
     files = LOCUST_FILES | ({LOG_FILE: "faultlab/log"} if with_log else {})
-    await asyncio.gather(*(keep(file, path) for file, path in files.items()))
+    await asyncio.gather(*(save(file, path) for file, path in files.items()))

@@ -15,7 +15,7 @@ Object = Mapping[str, Any]
 
 
 class ProgramCollector:
-    """Keeps every answer, because a member may be upgraded or dead by the end of the run."""
+    """Keeps every reported version, because a member may be upgraded or dead by the end of the run."""
 
     def __init__(self, services: Services) -> None:
         self.by_system: defaultdict[Key, set[str]] = defaultdict(set)
@@ -24,7 +24,7 @@ class ProgramCollector:
         self._services = services
 
     async def ask(self, systems: Mapping[Key, Object]) -> None:
-        """Asks the servers that the members' hub does not poll."""
+        """Queries the versions of the servers that the members' hub does not poll."""
         self.asked = True
         for key, manifest in list(systems.items()):
             if programs := SYSTEMS[key.kind].topology.programs:

@@ -10,45 +10,53 @@ from faultlab_operator.common.containers import container_names, container_spec,
 from faultlab_operator.runs.pod_records import Restart, RestartsRecord
 
 MOST_RESTARTS: Final = 10_000
-"""Later ones are dropped."""
+"""Later restarts are dropped."""
 
 Object = Mapping[str, Any]
 
 
 class RestartLog:
-    """Knows containers by their ids, since a restart count says neither which one ended, nor who ended it."""
+    """Records container restarts by container id.
+
+    A restart count would say neither which instance ended, nor who ended it.
+    """
 
     def __init__(self) -> None:
         self._since_ns: int | None = None
         self._ended: dict[str, Restart] = {}
         self._excused: set[str] = set()
-        """Those that had ended before the first reading, and those that a fault killed."""
+        """The ids of the containers that had ended before the first reading, or that a fault killed."""
         self._running: dict[tuple[str, str], str] = {}
-        """By the pod's uid and the container's name."""
+        """The id of each running container, by the pod's uid and the container's name."""
 
     def add(self, time_ns: int, pods: Iterable[Object], killed: Iterable[str]) -> None:
-        """`time_ns` is the wall time. `killed` has the containers that the faults are ending on purpose."""
+        """Adds a reading of the pods at this wall time.
+
+        `killed` has the ids that faults are ending on purpose.
+        """
         self._excused.update(killed)
         for pod in pods:
             if pod["metadata"].get("deletionTimestamp"):
                 continue
             pod_name = pod["metadata"]["name"]
             for name in container_names(pod):
-                for container_id, how in self._ends(pod, name):
+                for container_id, terminated in self._ends(pod, name):
                     if self._since_ns is None:
                         self._excused.add(container_id)
                     elif container_id not in self._ended and len(self._ended) < MOST_RESTARTS:
-                        code, reason = how.get("exitCode"), how.get("reason") or ""
+                        code, reason = terminated.get("exitCode"), terminated.get("reason") or ""
                         is_probed = bool(container_spec(pod, name).get("livenessProbe"))
                         self._ended[container_id] = Restart(time_ns, pod_name, name, code, reason, is_probed)
         if self._since_ns is None:
             self._since_ns = time_ns
 
     def record(self) -> RestartsRecord | None:
-        """None before the first reading."""
+        """Returns the restarts that no fault caused, or None before the first reading."""
         if self._since_ns is None:
             return None
-        restarts = (each for container_id, each in self._ended.items() if container_id not in self._excused)
+        restarts = (
+            restart for container_id, restart in self._ended.items() if container_id not in self._excused
+        )
         return RestartsRecord(self._since_ns, tuple(restarts))
 
     def _ends(self, pod: Object, name: str) -> Iterator[tuple[str, Object]]:

@@ -12,7 +12,7 @@ from faultlab.contract.facts.common import LoadAdjustment
 from faultlab.contract.locustfile.settings import describe_set_aside
 from faultlab.contract.member import Weight
 from faultlab.contract.replacement import Replacement
-from faultlab.contract.run import FaultRecord
+from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab_operator.common.formatting import counted
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.common.workloads import MAX_NAMED
@@ -76,11 +76,11 @@ def _record_reasons(
 
 def _record_waiting(recorder: Recorder, progress: Progress, seen: Observation, now: str) -> None:
     """Records what keeps each system from becoming ready."""
-    for system, each in seen.systems.items():
-        if each.complaint:
-            recorder.add_once("scenario", "Waiting", each.complaint, now, subject=each.cause)
-        elif each.message and not each.ready and _waits_long(progress, now):
-            message = f"still waiting for {system.name}: {each.message}"
+    for system, state in seen.systems.items():
+        if state.complaint:
+            recorder.add_once("scenario", "Waiting", state.complaint, now, subject=state.cause)
+        elif state.message and not state.ready and _waits_long(progress, now):
+            message = f"still waiting for {system.name}: {state.message}"
             recorder.add_once("scenario", "NotReadyYet", message, now, subject=str(system))
 
 
@@ -89,7 +89,8 @@ def record_warnings(recorder: Recorder, scenario: Scenario, seen: Observation, n
 
     Returns the messages that are new.
     """
-    spec, events = scenario.spec, []
+    spec = scenario.spec
+    events: list[RunEvent | None] = []
     for name in extensions_s(scenario.metadata.name, spec, seen):
         message = (
             f"the fault is extended to {seen.faults[name].record.spec['duration']}, because it needs "
@@ -124,10 +125,11 @@ def _record_load(recorder: Recorder, scenario: Scenario, load: LoadSeen, now: st
 
 def _record_changes(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> None:
     for system, changes in changes_of(scenario.spec).items():
-        given = next((s.changed for key, s in seen.systems.items() if (key.kind, key.name) == system), 0)
-        for number, change in enumerate(changes[:given], 1):
-            what = json.dumps(change.spec.wire())
-            message = f"{system.name} is being changed: {what}"
+        states = (state for key, state in seen.systems.items() if (key.kind, key.name) == system)
+        applied = next((state.changed for state in states), 0)
+        for number, change in enumerate(changes[:applied], 1):
+            patch = json.dumps(change.spec.wire())
+            message = f"{system.name} is being changed: {patch}"
             recorder.add_once(
                 "scenario", "SystemChanged", message, now, subject=f"{system.name}, change {number}"
             )
@@ -139,13 +141,14 @@ def _waits_long(progress: Progress, now: str) -> bool:
 
 
 def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
+    """Records the events of one fault: its stages, its impact, and why it was interrupted or refused."""
     record = fault.record
     does = f"drops {describe_links(record.cut_edges)}" if _lists_edges(record) else record.does
-    # A fault that waits for a moment has no final onset until it has hit all its targets.
+    # A fault that waits for a failpoint has no final onset until it has hit all its targets.
     waiting = record.when and not (record.observed_at or record.healed_at)
     unready = record.replacement is not None and record.replacement.unready
     effect = effect_of(record)
-    for type_, moment, message in (
+    for type_, wall_time, message in (
         ("Selected", fault.selected_at, f"{record.name} is about to begin: it {does}"),
         ("Injected", None if waiting else record.onset, f"{record.name} {does}"),
         ("EffectObserved", record.observed_at, f"probes confirm that {record.name} has taken effect"),
@@ -156,13 +159,13 @@ def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
         ),
         ("HealVerified", record.heal_verified_at, f"probes confirm that {record.name} has healed"),
     ):
-        if moment is not None:
+        if wall_time is not None:
             facts = effect.as_json() if effect is not None and type_ in effect.EVENTS else None
             recorder.add(
                 "fault",
                 type_,
                 message,
-                moment,
+                wall_time,
                 subject=record.name,
                 detail=_edges(type_, record),
                 facts=facts,
@@ -199,15 +202,20 @@ def _record_impact(recorder: Recorder, record: FaultRecord, now: str) -> None:
 
 
 def _record_replacement(recorder: Recorder, fault: str, replacement: Replacement) -> None:
-    """Records the steps of each pod: as news if there are few pods, otherwise as details."""
+    """Records the steps of each pod: as ordinary events if there are few pods, otherwise as details."""
     weight: Weight = "news" if len(replacement.removed) <= MAX_NAMED else "detail"
 
     def add(type_: str, pod: str, what: str, moment: str | None) -> None:
         if moment is not None:
             recorder.add("fault", type_, f"{pod} {what}", moment, weight=weight, subject=fault, detail=pod)
 
-    for each in replacement.refused:
-        add("EvictionRefused", each.name, f"is protected by the budget {each.budget}", each.refused_at)
+    for refusal in replacement.refused:
+        add(
+            "EvictionRefused",
+            refusal.name,
+            f"is protected by the budget {refusal.budget}",
+            refusal.refused_at,
+        )
     for old in replacement.removed:
         add("PodTerminating", old.name, "begins to terminate", old.removed_at)
         add("PodGone", old.name, "is gone", old.gone_at)

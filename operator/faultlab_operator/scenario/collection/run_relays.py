@@ -32,9 +32,9 @@ INTERVAL_S: Final = 0.5
 LEASE_MS: Final = 10_000
 """Longer than a fault's, so that a restart of the operator does not disturb the connections."""
 LONGEST_WAIT_S: Final = 30.0
-"""For the relays to be in place. Then the load starts all the same, and the fault says what is wrong."""
+"""How long the load waits for the relays. Then it starts anyway, and the fault says what is wrong."""
 MAX_READINGS: Final = 4000
-"""For each entry. Beyond that, every second one is dropped."""
+"""The limit for each timeline entry. Beyond it, every second reading is dropped."""
 
 
 class _Entry:
@@ -47,15 +47,15 @@ class _Entry:
         self.lost: set[str] = set()
         self.is_in_place = False
         self._reports: dict[int, RelayReport] = {}
-        """By series."""
+        """The latest report of each series of injections."""
         self._series: dict[tuple[str, str], int] = {}
-        """The latest, by the pod's name and uid."""
+        """The latest series, by the pod's name and uid."""
         self._gaps = 0
 
     def note(self, plan: RelayPlan, states: list[InjectionState]) -> None:
-        """Adds a reading, for which all nodes have answered."""
+        """Adds a reading, for which all nodes have responded."""
         self.calls = self.calls or plan.calls
-        bypassed_before = sum(each.bypassed_bytes for each in self._reports.values())
+        bypassed_before = sum(report.bypassed_bytes for report in self._reports.values())
         for state in states:
             if state.relay is not None:
                 self._reports[state.series] = state.relay
@@ -68,9 +68,9 @@ class _Entry:
 
         reports = self._reports.values()
         is_covered = bool(states) and all(state.applied for state in states)
-        self._gaps += not is_covered or sum(each.bypassed_bytes for each in reports) > bypassed_before
-        calls = sum(each.matched for each in reports)
-        broken = sum(each.ended_in_use + each.broken_connections for each in reports)
+        self._gaps += not is_covered or sum(report.bypassed_bytes for report in reports) > bypassed_before
+        calls = sum(report.matched for report in reports)
+        broken = sum(report.ended_in_use + report.broken_connections for report in reports)
         if len(self.readings) >= MAX_READINGS:
             del self.readings[1::2]
         self.readings.append(CallReading(time.time_ns(), calls, self._gaps, broken))
@@ -81,7 +81,7 @@ class _Entry:
 
 
 class RunRelays:
-    """Does nothing for a scenario whose faults need no relays, or in a world without agents."""
+    """Keeps a run's relays in place. Does nothing if no fault needs relays, or the world has no agents."""
 
     def __init__(self, services: Services, agents: Agents | None, scenario: Scenario) -> None:
         self._services = services
@@ -89,15 +89,15 @@ class RunRelays:
         self._owner = run_owner(scenario.metadata.uid)
         self._entries = [] if agents is None else list(_entries(scenario))
         self._able: dict[tuple[str, str], bool] = {}
-        """By node and capability."""
+        """Whether a node has a capability, by (node, capability)."""
         self._nodes: set[str] = set()
-        """Those that may have a lease."""
+        """The nodes that may have a lease."""
         self._task: asyncio.Task[None] | None = None
         self._started_s = 0.0
         self._is_closed = False
 
     def start(self) -> None:
-        """Repeatable."""
+        """Starts renewing the relays in the background. Later calls do nothing."""
         if self._entries and self._task is None and not self._is_closed:
             self._started_s = self._services.clock.monotonic()
             self._task = asyncio.create_task(self._renew_forever())
@@ -117,7 +117,10 @@ class RunRelays:
         )
 
     async def close(self, *, remove: bool) -> None:
-        """With `remove`, the relays drain and end now. Otherwise the next operator may renew their leases."""
+        """Stops renewing the relays.
+
+        With `remove`, they drain and end now. Otherwise the next operator may renew their leases.
+        """
         self._is_closed = True
         if self._task is not None:
             self._task.cancel()
@@ -129,16 +132,18 @@ class RunRelays:
     async def renew(self) -> None:
         """Sends each node its injections, and takes one reading."""
         plans = {entry: await self._plan(entry.fault) for entry in self._entries}
-        wanted: defaultdict[str, list[AnyInjection]] = defaultdict(list)
+        injections: defaultdict[str, list[AnyInjection]] = defaultdict(list)
         for plan in plans.values():
             for node, injection in plan.injections.items():
-                wanted[node].append(injection)
-        self._nodes |= wanted.keys()
+                injections[node].append(injection)
+        self._nodes |= injections.keys()
         nodes = sorted(self._nodes)
-        answers = await asyncio.gather(*(self._put(node, wanted[node]) for node in nodes))
-        self._nodes = {node for node in nodes if wanted[node]}
-        silent = {node for node, answer in zip(nodes, answers, strict=True) if answer is None}
-        states = [state for answer in answers for state in answer or ()]
+        responses = await asyncio.gather(*(self._put(node, injections[node]) for node in nodes))
+        self._nodes = {node for node in nodes if injections[node]}
+        silent = {node for node, response in zip(nodes, responses, strict=True) if response is None}
+        states: list[InjectionState] = []
+        for response in responses:
+            states += response or ()
         for entry, plan in plans.items():
             # The relays report totals, so nothing is lost with a reading that is left out.
             if silent.isdisjoint(plan.injections):
@@ -158,14 +163,14 @@ class RunRelays:
             return None
 
     async def _plan(self, fault: FaultResource) -> RelayPlan:
-        """Leaves out whatever the fault itself will be refused for: it gives the reason at its time."""
+        """Plans a fault's relays, without those that will be refused. The fault reports the reason later."""
         plan_relays = FAULTS[fault.kind_name].relays
         assert plan_relays is not None
         try:
             plan = plan_relays(fault, find_scope(fault, self._services.cache), LEASE_MS)
         except (NotYet, Refusal):
             return RelayPlan({}, "", ends_connections=False)
-        possible = {node: each for node, each in plan.injections.items() if await self._can(node, fault)}
+        possible = {node: relay for node, relay in plan.injections.items() if await self._can(node, fault)}
         return plan._replace(injections=possible)
 
     async def _can(self, node: str, fault: FaultResource) -> bool:
@@ -180,7 +185,10 @@ class RunRelays:
 
 
 def _entries(scenario: Scenario) -> Iterator[_Entry]:
-    """A fault in another namespace is left out: only its own resource can be checked for that right."""
+    """Yields the timeline's faults that need relays.
+
+    A fault in another namespace is left out, because only its own resource can be checked for that right.
+    """
     metadata = scenario.metadata
     for index, entry in enumerate(scenario.spec.timeline):
         if FAULTS[entry.fault.kind].relays is None:

@@ -22,14 +22,17 @@ from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
 HEAD_START_S: Final = 2.0
-"""How long a service is measured before its load is created. With the second that the load's pod needs to
-start, that shows the chatter of short periods."""
+"""How long a service is measured before its load is created.
+
+Together with the second that the load's pod needs to start, that reveals background traffic with a short
+period.
+"""
 LONGEST_WAIT_S: Final = 35.0
 """How long the measurement may go on after the load: enough to see a period of 15 s twice."""
 
 
 class RunTraffic:
-    """`systems` are the run's as they were last seen."""
+    """Measures the traffic of one run's pods. `systems` are the run's systems as they were last seen."""
 
     def __init__(
         self,
@@ -42,7 +45,7 @@ class RunTraffic:
         self._scenario = scenario
         self._systems = systems
         self._groups = {load_pod_name(load_name(scenario)): ""}
-        """By the name of each pod that has been part of the run: one that terminates may still serve."""
+        """The group of each pod that was ever part of the run, by name. A terminating pod may still serve."""
         self._of_stores: set[str] = set()
         self._sampler = TrafficSampler(agents, self._grouped_pods, self._dashboard_pods)
         self._ranked: list[Key] = []
@@ -52,7 +55,7 @@ class RunTraffic:
         """The time from the first call of `needs_more_time` to the latest."""
 
     def start(self) -> None:
-        """Repeatable."""
+        """Starts measuring, and registers traffic rankings for new systems. It may be called repeatedly."""
         if self._started_s is None and self._sampler.start():
             self._started_s = self._now_s()
             self._note_members()
@@ -62,11 +65,11 @@ class RunTraffic:
 
     @property
     def needs_head_start(self) -> bool:
-        """Whether the load should wait. It need not for a store, whose members have no chatter."""
-        of_services = any(group and name not in self._of_stores for name, group in self._groups.items())
+        """Whether the load should wait. It need not for a store, whose members have no background traffic."""
+        has_services = any(group and name not in self._of_stores for name, group in self._groups.items())
         if self._started_s is None or not self._scenario.spec.timeline:
             return False
-        return of_services and self._now_s() < self._started_s + HEAD_START_S
+        return has_services and self._now_s() < self._started_s + HEAD_START_S
 
     def close(self) -> None:
         self._sampler.close()
@@ -74,31 +77,31 @@ class RunTraffic:
             self._services.traffic_rankings.pop(self._ranked.pop(), None)
 
     def needs_more_time(self, faults: Sequence[FaultRecord]) -> bool:
-        """To be asked once the load has ended. Returns whether the verdict may depend on whether some thin
-        traffic goes on without the load."""
+        """Returns whether the verdict may depend on whether some sparse traffic goes on without the load.
+
+        Call this once the load has ended.
+        """
         now_s = self._now_s()
         self._waits_since_s = self._waits_since_s or now_s
         self.waited_s = now_s - self._waits_since_s
         if self.waited_s >= LONGEST_WAIT_S:
             return False
-        survey, entries, timeline = (
-            self._survey(faults),
-            self._entries(),
-            self._scenario.spec.timeline,
-        )
+        analysis = self._survey(faults)
+        entries = self._entries()
+        timeline = self._scenario.spec.timeline
         return any(
-            survey.is_pending(fault)
+            analysis.is_pending(fault)
             for fault in faults
             if fault.name in entries and not timeline[entries[fault.name]].idle_target
         )
 
     def records(self, faults: Sequence[FaultRecord]) -> tuple[FaultTraffic, ...]:
-        """For each fault that was injected; none if nothing was measured."""
+        """Returns the traffic that each injected fault affected. Empty if nothing was measured."""
         traces = self._sampler.traces
         if not (traces.by_uid or traces.problems):
             return ()
-        survey, entries = self._survey(faults), self._entries()
-        return tuple(survey.of_fault(fault, entries.get(fault.name)) for fault in faults if fault.onset)
+        analysis, entries = self._survey(faults), self._entries()
+        return tuple(analysis.of_fault(fault, entries.get(fault.name)) for fault in faults if fault.onset)
 
     def _survey(self, faults: Sequence[FaultRecord] = ()) -> Survey:
         load = self._scenario.spec.load
@@ -106,11 +109,14 @@ class RunTraffic:
         return Survey(self._sampler.traces, faults, PROBES_PER_S if probes else 0)
 
     def _entries(self) -> dict[str, int]:
-        """The index of the timeline's entry, by the name of each of its rounds."""
-        spec, entries = self._scenario.spec, {}
+        """Returns the index of the timeline entry of each planned fault, by the fault's name."""
+        spec = self._scenario.spec
+        entries: dict[str, int] = {}
         for index, planned in enumerate(planned_faults(spec, seed=0)):
             if isinstance(planned, Scripted):
-                entry = next(number for number, each in enumerate(spec.timeline) if each is planned.entry)
+                entry = next(
+                    number for number, candidate in enumerate(spec.timeline) if candidate is planned.entry
+                )
                 entries[fault_name(self._scenario.metadata.name, index)] = entry
         return entries
 
@@ -118,7 +124,7 @@ class RunTraffic:
         return self._services.clock.now().timestamp()
 
     def _note_members(self) -> None:
-        """All members of a store replicate to each other. In a service, only the pods of one workload do."""
+        """Groups the pods that are replicas of each other: a store's members, or a service's workload."""
         for key, manifest in self._systems.items():
             topology = SYSTEMS[key.kind].topology
             is_service = (manifest.get("spec") or {}).get("speaks") in SERVICE_PROTOCOLS

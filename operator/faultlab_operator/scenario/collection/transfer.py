@@ -9,7 +9,7 @@ WAIT_S = 5.0
 
 
 class Transfer:
-    """At most one attempt at a time. Close it when the run is over."""
+    """Runs one attempt at a time to fetch a history. Close it when the run is over."""
 
     def __init__(self) -> None:
         self.seconds = 0.0

@@ -51,7 +51,10 @@ class UsageSampler:
         directory: Path,
         list_pods: Callable[[], Iterable[tuple[str, Object]]],
     ) -> None:
-        """`list_pods` returns the current pods, each after its workload's name. No agents, no samples."""
+        """`list_pods` returns the current pods as (workload name, pod).
+
+        Without agents, nothing is sampled.
+        """
         self._agents = agents
         self._directory = directory
         self._list_pods = list_pods
@@ -82,7 +85,7 @@ class UsageSampler:
             self._task = asyncio.create_task(self._sample_forever())
 
     def needs_more_time(self) -> bool:
-        """Whether `noLeaks` needs the run to settle for longer."""
+        """Returns whether `noLeaks` needs the run to settle for longer."""
         if self._task is None or self._task.done() or self.record.healed_ns is None:
             return False
         comparisons = (UsageComparison(self.record, entry, self._users) for entry in self._leak_checks)
@@ -120,7 +123,7 @@ class UsageSampler:
                 container.state = "killed"
             elif container.state == "running":
                 container.state = "ended"  # Reverted below if its pod still lists it.
-        ids_by_node = defaultdict(list)
+        ids_by_node: defaultdict[str, list[str]] = defaultdict(list)
         for workload, pod in self._list_pods():
             metadata = pod["metadata"]
             for name in container_names(pod):
@@ -143,12 +146,12 @@ class UsageSampler:
         assert self._agents is not None
         request = ReadUsage(tuple(dict.fromkeys(container_ids)))
         try:
-            answer = await self._agents.post(node, "/v1/usage", request, NodeUsage, TIMEOUT_MS)
+            response = await self._agents.post(node, "/v1/usage", request, NodeUsage, TIMEOUT_MS)
         except AgentError as error:
             self.record.error = str(error)
             return
         now_ns = time.time_ns()
-        for container_id, usage in answer.containers.items():
+        for container_id, usage in response.containers.items():
             sample = UsageSample(now_ns, usage.memory_bytes, usage.file_descriptors, usage.threads)
             self.record.containers[container_id].samples.append(sample)
 

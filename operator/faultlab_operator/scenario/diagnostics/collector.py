@@ -46,7 +46,10 @@ RETRY_INTERVAL_S: Final = 1.0
 
 
 class DiagnosticsCollector:
-    """Call `observe` at each reconcile, `finish` before the judge starts, and `close` in any case."""
+    """Collects the logs, terminations and error responses of one run.
+
+    Call `observe` at each reconcile, `finish` before the judge starts, and `close` in any case.
+    """
 
     def __init__(self, services: Services, scenario: Scenario, directory: Path) -> None:
         started_at = scenario.status.started_at
@@ -60,7 +63,7 @@ class DiagnosticsCollector:
         self._terminations = TerminationLog(since_ns)
         self._pods: dict[str, TrackedPod] = {}
         self._responders: set[str] = set()
-        """The uids of the pods that may have answered the load."""
+        """The uids of the pods that may have responded to the load."""
         self._readers: dict[tuple[str, str, int], LogReader] = {}
         self._following: dict[LogReader, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
@@ -79,8 +82,10 @@ class DiagnosticsCollector:
         if self._is_closed:
             return
         self._scope.systems = systems
-        times = [moment for fault in faults for moment in (fault.record.onset, fault.record.healed_at)]
-        self._context.buffer.fault_times_ns = sorted(wall_ns(moment) for moment in times if moment)
+        times: list[str] = []
+        for fault in faults:
+            times.extend(filter(None, (fault.record.onset, fault.record.healed_at)))
+        self._context.buffer.fault_times_ns = sorted(map(wall_ns, times))
         for fault in faults:
             self._terminations.killed_by_faults |= fault.kills
         if not self._is_started:
@@ -223,7 +228,7 @@ class DiagnosticsCollector:
                 await self._changed.wait()
 
     async def _sync(self) -> None:
-        """Asks the API server for what the watch does not deliver. Raises KubeError."""
+        """Reads from the API server what the watch does not deliver. Raises KubeError."""
         kube = self._services.kube
         await self._find_pods()
         if (load_pod := self._load_pod) and self._load_secrets is None and self._scenario.spec.keeps_logs:
@@ -254,7 +259,7 @@ class DiagnosticsCollector:
         pods = {uid: pod for uid, pod in self._pods.items() if not self._is_leftover(pod)}
         mask = build_mask(secrets, (pod.manifest for pod in pods.values()), self._load_secrets or ())
         can_mask = self._load_pod is None or self._load_secrets is not None
-        logs = []
+        logs: list[ContainerLog] = []
         for reader in self._readers.values():
             pod = reader.pod
             if not self._is_permitted(pod):

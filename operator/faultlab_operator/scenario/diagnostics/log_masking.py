@@ -47,11 +47,11 @@ async def fetch_load_secrets(kube: KubeClient, load_pod: Object) -> list[str]:
         for variable in container.get("env") or ():
             if reference := (variable.get("valueFrom") or {}).get("secretKeyRef"):
                 keys.setdefault(reference["name"], []).append(reference["key"])
-    values = []
-    for name, wanted in keys.items():
+    values: list[str] = []
+    for name, secret_keys in keys.items():
         with suppress(NotFound):
             data = (await kube.get("Secret", load_pod["metadata"]["namespace"], name)).get("data") or {}
-            values += [base64.b64decode(data.get(key) or "").decode(errors="replace") for key in wanted]
+            values += [base64.b64decode(data.get(key) or "").decode(errors="replace") for key in secret_keys]
     return values
 
 
@@ -62,7 +62,7 @@ def build_mask(secrets: Secrets, pods: Iterable[Object], load_secrets: Iterable[
         for part in split_secret(value):
             finder.hide(part)
     in_pods = Secrets([pod.get("spec") for pod in pods])
-    # A password that is also a public name, such as `postgres`, is masked only in its place.
+    # A password that is also a public name, such as `postgres`, is masked only in its own field.
     private = [value for value in in_pods.values if in_pods.masker.mask(value) != value]
     masker = secrets.extend_masker([*finder.values, *private])
 
@@ -97,7 +97,7 @@ def _mask_command(printed_list: re.Match[str]) -> str:
 
 def mask_lines(log: RawLog, mask: Callable[[str], str]) -> tuple[LogLine, ...]:
     """Decodes, masks and then truncates each line."""
-    lines = []
+    lines: list[LogLine] = []
     may_be_key = False
     for block in log.blocks:
         # The first line of a private key may be among those that were cut.

@@ -42,7 +42,7 @@ class ReaderContext:
 
 
 class LogReader:
-    """Fills `raw`. Errors of the API server end up in `problem`, and are never raised."""
+    """Reads one container instance's log into `raw`. API errors end up in `problem`, and are never raised."""
 
     def __init__(self, context: ReaderContext, pod: TrackedPod, container: str, instance: int) -> None:
         self.pod = pod
@@ -95,7 +95,7 @@ class LogReader:
         return is_current and self.pod.is_in_state(self.container, "running")
 
     def _is_available(self) -> bool:
-        # During a back-off, a kubelet answers `previous` with the latest instance.
+        # During a back-off, a kubelet returns the latest instance for `previous`.
         reach = 0 if self.pod.is_in_state(self.container, "waiting") else 1
         return not self.pod.is_gone and self.problem != "forbidden" and self._count_successors() <= reach
 
@@ -121,7 +121,7 @@ class LogReader:
         return False
 
     def _build_query(self, *, follow: bool) -> dict[str, str]:
-        # The API takes whole seconds, so the answer overlaps what was read before.
+        # The API takes whole seconds, so the response overlaps what was read before.
         since = from_wall_ns(self._last_ns).partition(".")[0] + "Z"
         query = {"container": self.container, "timestamps": "true", "sinceTime": since}
         if follow:
@@ -150,9 +150,8 @@ class LogReader:
                 partial = partial[:MAX_LINE_BYTES]
                 self._add(lines + newline)
                 now = time.monotonic()
-                allowance = min(MAX_BURST_BYTES, allowance + (now - checked_at) * MAX_BYTES_PER_S) - len(
-                    chunk
-                )
+                allowance = min(MAX_BURST_BYTES, allowance + (now - checked_at) * MAX_BYTES_PER_S)
+                allowance -= len(chunk)
                 checked_at = now
                 if allowance < 0:
                     self._context.flooding.add(self)

@@ -24,7 +24,7 @@ MAX_DOWNLOAD_BYTES: Final = 1 << 20
 async def fetch_samples(
     services: Services, namespace: str, name: str
 ) -> list[ResponseSample] | WithheldReason:
-    """Returns `unavailable` if the load does not deliver them, as one of an earlier release cannot."""
+    """Fetches the load's sample responses. Returns `unavailable` if that fails, as with an older load."""
     load = services.cache.get("LoadTest", namespace, name)
     token = derive_token(services.key(), load["metadata"]["uid"]) if load else ""
     try:

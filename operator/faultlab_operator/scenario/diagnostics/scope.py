@@ -23,7 +23,10 @@ _OWNER_KINDS: Final = frozenset({"ReplicaSet", "Deployment", "StatefulSet", *SYS
 
 
 class Scope:
-    """The rules for one Scenario. All pods that it is asked about must be in the Scenario's namespace."""
+    """Decides which pods belong to one Scenario.
+
+    All pods passed to it must be in the Scenario's namespace.
+    """
 
     def __init__(self, services: Services, scenario: Scenario) -> None:
         self.systems: Mapping[Key, Object] = {}

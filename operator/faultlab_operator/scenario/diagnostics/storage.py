@@ -23,7 +23,10 @@ from faultlab_operator.scenario.diagnostics.log_buffer import BLOCK_OVERHEAD_BYT
 def save_containers(
     directory: Path, terminations: Iterable[Termination], withheld: Mapping[WithheldReason, set[str]]
 ) -> None:
-    """`withheld` has the names of the pods whose logs are missing. Raises OSError."""
+    """Writes `containers.json`, merged with its earlier content. Raises OSError.
+
+    `withheld` has the names of the pods whose logs are missing.
+    """
     merged = {_identify(termination): termination for termination in terminations}
     with suppress(RecordError):
         merged |= {_identify(earlier): earlier for earlier in read_containers(directory).terminations}
@@ -33,7 +36,10 @@ def save_containers(
 
 
 def save_logs(directory: Path, logs: Iterable[ContainerLog]) -> None:
-    """Keeps an earlier log only if it could not be read again, as that of a removed pod. Raises OSError."""
+    """Writes `logs.json`. Raises OSError.
+
+    An earlier log is kept only if it could not be read again, like that of a removed pod.
+    """
     merged = {_identify(log): log for log in logs}
     room = MAX_RUN_BYTES
     with suppress(RecordError):

@@ -12,7 +12,7 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.runs.diagnostics import Termination, TerminationCause
 
 MAX_TERMINATIONS: Final = 2000
-"""Later ones are dropped."""
+"""Later terminations are dropped."""
 SIGNAL_EXIT_CODES: Final = range(129, 160)
 SIGKILL_EXIT_CODE: Final = 137
 _FAILED_PROBE: Final = re.compile(r"[Cc]ontainer (\S+) failed (liveness|startup) probe")
@@ -46,7 +46,7 @@ class TerminationLog:
 
     def __init__(self, since_ns: int) -> None:
         self.killed_by_faults: set[str] = set()
-        """Container ids."""
+        """The ids of the containers that faults killed."""
         self.probed_count = 0
         """The number of terminations that a probe may have caused. Only `add_events` can explain them."""
         self._since_ns = since_ns

@@ -28,7 +28,9 @@ class TrackedPod:
         return str(self.manifest["metadata"]["uid"])
 
     def update(self, manifest: Object) -> None:
-        """Ignores an older version, since a list and the watch can overtake each other."""
+        """Replaces the manifest unless the new one is older, since a list and the watch can overtake each
+        other.
+        """
         known, new = (pod["metadata"].get("resourceVersion", "") for pod in (self.manifest, manifest))
         if not (known.isdigit() and new.isdigit() and int(new) < int(known)):
             self.manifest = manifest
@@ -37,5 +39,5 @@ class TrackedPod:
         return int(container_status(self.manifest, container).get("restartCount", 0))
 
     def is_in_state(self, container: str, state: str) -> bool:
-        """`state` is `waiting`, `running` or `terminated`."""
+        """Returns whether the container is in this state: `waiting`, `running` or `terminated`."""
         return state in (container_status(self.manifest, container).get("state") or {})

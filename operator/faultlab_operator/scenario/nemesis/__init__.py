@@ -1,5 +1,5 @@
 """The faults of a run beyond its literal timeline: repeated ones, and those that a nemesis draws at random.
 
-`spec` is the manifest's part, `plan` lists all faults, `targets` aims the nemesis's, `recovery` decides
-when the next may begin, and `reproduction` turns a failed run into a short scenario.
+`spec` defines the manifest's fields, `plan` lists all faults, `targets` chooses the nemesis's targets,
+`recovery` decides when the next fault may begin, and `reproduction` turns a failed run into a short scenario.
 """

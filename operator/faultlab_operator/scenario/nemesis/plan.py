@@ -34,11 +34,11 @@ class Drawn:
     rest_ms: int
     duration_ms: int
     seed: int
-    """Chooses its targets and parameters."""
+    """The seed from which the fault's targets and parameters are drawn."""
 
 
 def planned_faults(spec: ScenarioSpec, seed: int, left_out: Collection[str] = ()) -> list[Scripted | Drawn]:
-    """At most MAX_FAULTS + 1; `plan_errors` refuses a scenario with that many.
+    """Returns all faults of a run in order, at most MAX_FAULTS + 1 so that an excess can be refused.
 
     The nemesis's faults named in `left_out` are replaced by its others. Their number and times stay the same.
     """
@@ -53,21 +53,21 @@ def planned_faults(spec: ScenarioSpec, seed: int, left_out: Collection[str] = ()
 
 
 def _draw(nemesis: Nemesis, seed: int, left_out: Collection[str]) -> Iterator[Drawn]:
-    """Deals from a shuffled deck, so that even a short run has every listed fault before any comes twice."""
-    chance, known = random.Random(seed if nemesis.seed is None else nemesis.seed), catalog()
+    """Yields the nemesis's faults from a shuffled deck, so that each occurs once before any occurs twice."""
+    rng, known = random.Random(seed if nemesis.seed is None else nemesis.seed), catalog()
     bounds, total_ms, deck = sorted(nemesis.interval_ms), 0, list[str]()
     others = itertools.cycle([name for name in nemesis.faults if name not in left_out])
     while total_ms < nemesis.duration.ms:
-        deck = deck or chance.sample(nemesis.faults, len(nemesis.faults))
-        name, rest_ms, duration_ms = deck.pop(), chance.randint(*bounds), chance.randint(*bounds)
+        deck = deck or rng.sample(nemesis.faults, len(nemesis.faults))
+        name, rest_ms, duration_ms = deck.pop(), rng.randint(*bounds), rng.randint(*bounds)
         if name in left_out:
             name = next(others, name)
-        yield Drawn(known[name][0], name, rest_ms, duration_ms, chance.randrange(2**32))
+        yield Drawn(known[name][0], name, rest_ms, duration_ms, rng.randrange(2**32))
         total_ms += rest_ms + duration_ms
 
 
 def scripted_ms(spec: ScenarioSpec) -> float:
-    """The time from the start of the Fault phase to the last change or planned end of a timeline's fault."""
+    """Returns the time from the start of the Fault phase to the last change or planned end of a fault."""
     ends = [change.at.ms for change in spec.changes]
     for entry in spec.timeline:
         duration, repeat = entry.fault.spec.duration, entry.fault.spec.repeat
@@ -78,8 +78,8 @@ def scripted_ms(spec: ScenarioSpec) -> float:
 
 
 def plan_errors(spec: ScenarioSpec, seed: int) -> list[str]:
-    """Why the faults cannot run as written."""
-    errors = []
+    """Returns the reasons why the faults cannot run as written."""
+    errors: list[str] = []
     for index, entry in enumerate(spec.timeline):
         fields = entry.fault.spec.wire()
         if fields.get("schedule"):
@@ -99,7 +99,7 @@ def plan_errors(spec: ScenarioSpec, seed: int) -> list[str]:
             errors.append("a nemesis acts on the system under load: write load, or use a timeline")
     planned = planned_faults(spec, seed)
     total_ms = scripted_ms(spec) + sum(
-        each.rest_ms + each.duration_ms for each in planned if isinstance(each, Drawn)
+        fault.rest_ms + fault.duration_ms for fault in planned if isinstance(fault, Drawn)
     )
     if len(planned) > MAX_FAULTS:
         errors.append(

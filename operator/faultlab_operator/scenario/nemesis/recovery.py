@@ -6,7 +6,7 @@ from faultlab.contract.run import MemberView
 
 
 class Recovery:
-    """The recovery before one fault.
+    """Checks that all members have caught up before one fault.
 
     Under load the members are never level. They have caught up when each is ready and has applied what any
     had applied at the first check.
@@ -14,7 +14,7 @@ class Recovery:
 
     def __init__(self, index: int | None = None) -> None:
         self.index = index
-        """The fault that waits for it."""
+        """The index of the fault that waits for the members."""
         self.problem = ""
         self._goals: dict[str, int] = {}
 
@@ -27,12 +27,13 @@ class Recovery:
         }
         problems = [f"{name} is not ready" for name in members if name not in ready]
         if not problems:
-            for log in {log for positions in ready.values() for log in positions} - self._goals.keys():
+            all_logs = set[str]().union(*ready.values())
+            for log in all_logs - self._goals.keys():
                 self._goals[log] = max(positions.get(log, 0) for positions in ready.values())
-            problems = [
-                f"{name} has applied {log} up to {applied} of {self._goals[log]}"
-                for name, positions in ready.items()
-                for log, applied in positions.items()
-                if applied < self._goals[log]
-            ]
+            for name, positions in ready.items():
+                problems += [
+                    f"{name} has applied {log} up to {applied} of {self._goals[log]}"
+                    for log, applied in positions.items()
+                    if applied < self._goals[log]
+                ]
         self.problem = "; ".join(problems[:3]) if members else "the system has no members"

@@ -20,19 +20,19 @@ MAX_FAULTS: Final = 8
 
 
 def reproduction(run: RecordedRun, verdict: VerdictDocument) -> str | None:
-    """The manifest as YAML; None unless the run had a nemesis and failed."""
+    """Returns the reproducing Scenario as YAML, or None unless the run had a nemesis and failed."""
     record = run.record
     failed = [check for check in verdict.checks if check.result == "fail"]
     if verdict.verdict != "Fail" or not record.spec.get("nemesis"):
         return None
-    check = next((each for each in failed if each.evidence), failed[0])
+    check = next((candidate for candidate in failed if candidate.evidence), failed[0])
     faults = {fault.name: fault for fault in record.faults if fault.spec}
-    windows = [each for each in fault_windows(record) if each.name in faults]
+    windows = [fault for fault in fault_windows(record) if fault.name in faults]
     suspects = _suspects(windows, check, run)[-MAX_FAULTS:]
     start_ms = LEAD_IN_MS + max(
-        (Duration(each["at"]).ms for each in record.spec.get("changes") or ()), default=0
+        (Duration(change["at"]).ms for change in record.spec.get("changes") or ()), default=0
     )
-    timeline = []
+    timeline: list[dict[str, Any]] = []
     for suspect in suspects:
         fault = faults[suspect.name]
         at_ms = start_ms + (suspect.window.start_ns - suspects[0].window.start_ns) / NS_PER_MS
@@ -60,35 +60,35 @@ class _WithoutAnchors(yaml.SafeDumper):
 
 
 def _suspects(windows: list[FaultWindow], check: CheckRecord, run: RecordedRun) -> list[FaultWindow]:
-    """The faults that overlap the violation, or else its neighbours; all if it has no time."""
+    """Returns the faults that overlap the violation, or else its neighbours. All if it has no time."""
     evidence = check.evidence or {}
     # These list many violations, and the first will do. Other evidence is one violation as a whole.
     first = (evidence.get("stale") or evidence.get("gone") or ())[:1]
-    moments = list(_moments(first or evidence))
-    if moments:
-        violation = Window(min(moments), max(moments))
+    times_ns = list(_moments(first or evidence))
+    if times_ns:
+        violation = Window(min(times_ns), max(times_ns))
     elif check.check in MEASURES and (
         longest := max(write_gaps(run.operations), key=lambda gap: gap.length_ns, default=None)
     ):
         violation = longest
     else:
         return windows
-    begun = [each for each in windows if each.window.start_ns <= violation.end_ns]
-    active = [each for each in begun if each.window.end_ns >= violation.start_ns]
+    begun = [fault for fault in windows if fault.window.start_ns <= violation.end_ns]
+    active = [fault for fault in begun if fault.window.end_ns >= violation.start_ns]
     # A write can also be lost by the fault that follows it.
     return active or begun[-1:] + (windows[len(begun) :][:1] if "gone" in evidence else [])
 
 
 def _moments(evidence: Any) -> Iterator[int]:
-    """The times of the operations and events in a check's evidence."""
+    """Yields the times of the operations and events in a check's evidence."""
     if isinstance(evidence, dict):
         yield from (
             evidence[key] for key in ("startNs", "endNs", "timeNs") if isinstance(evidence.get(key), int)
         )
         evidence = list(evidence.values())
     if isinstance(evidence, list | tuple):
-        for each in evidence:
-            yield from _moments(each)
+        for child in evidence:
+            yield from _moments(child)
 
 
 def _by_role(fault: FaultRecord) -> list[dict[str, Any]]:
@@ -106,11 +106,12 @@ def _by_role(fault: FaultRecord) -> list[dict[str, Any]]:
 
 
 def _named_sides(node: Any) -> Iterator[dict[str, Any]]:
+    """Yields each object in a fault's spec that lists `members` by name."""
     if isinstance(node, dict) and "members" in node:
         yield node
     elif isinstance(node, dict | list):
-        for each in node.values() if isinstance(node, dict) else node:
-            yield from _named_sides(each)
+        for child in node.values() if isinstance(node, dict) else node:
+            yield from _named_sides(child)
 
 
 def _replaced(node: Any, old: Any, new: Any) -> Any:
@@ -118,4 +119,4 @@ def _replaced(node: Any, old: Any, new: Any) -> Any:
         return new
     if isinstance(node, dict):
         return {key: _replaced(value, old, new) for key, value in node.items()}
-    return [_replaced(each, old, new) for each in node] if isinstance(node, list) else node
+    return [_replaced(child, old, new) for child in node] if isinstance(node, list) else node

@@ -13,8 +13,12 @@ _RANGE: Final = f"^{PATTERN[1:-1]}(-{PATTERN[1:-1]})?$"
 
 
 def catalog() -> dict[str, tuple[str, NemesisFault]]:
-    """The faults that a nemesis can draw, each with its kind, by name."""
-    return {each.name: (name, each) for name, kind in FAULTS.items() for each in kind.nemesis}
+    """Returns the faults that a nemesis can draw, as (kind, fault) by the fault's name."""
+    faults: dict[str, tuple[str, NemesisFault]] = {}
+    for kind_name, kind in FAULTS.items():
+        for fault in kind.nemesis:
+            faults[fault.name] = (kind_name, fault)
+    return faults
 
 
 class Nemesis(Model):

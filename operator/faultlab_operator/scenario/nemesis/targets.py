@@ -10,18 +10,15 @@ from faultlab_operator.systems import SYSTEMS
 
 
 def minority_of(system: Object) -> int:
-    """How many of the system's members may fail at once."""
+    """Returns how many of the system's members may fail at once."""
     kind, spec = SYSTEMS[system["kind"]], system.get("spec") or {}
     members = kind.topology.members(system)
-    return max(
-        0,
-        ((kind.topology.smallest_group(spec) or len(kind.topology.voters(members, spec) or members)) - 1)
-        // 2,
-    )
+    group_size = kind.topology.smallest_group(spec) or len(kind.topology.voters(members, spec) or members)
+    return max(0, (group_size - 1) // 2)
 
 
 def target_errors(nemesis: Nemesis, system: Object) -> list[str]:
-    """Why the nemesis cannot act on the system. Its members may not be known yet."""
+    """Returns the reasons why the nemesis cannot act on the system, whose members may not be known yet."""
     kind, name = SYSTEMS[system["kind"]], f"{system['kind']} {system['metadata']['name']}"
     errors = [
         f"nemesis: {fault} corrupts stored data, and {name} is not known to checksum all of it: leave it out"
@@ -34,10 +31,10 @@ def target_errors(nemesis: Nemesis, system: Object) -> list[str]:
 
 
 def drawn_spec(drawn: Drawn, system: Object) -> dict[str, Any]:
-    """The fault's spec, without a selector."""
-    fault, chance = catalog()[drawn.name][1], random.Random(drawn.seed)
-    members, most = SYSTEMS[system["kind"]].topology.members(system), minority_of(system)
+    """Draws the fault's targets and parameters, and returns its spec without a selector."""
+    fault, rng = catalog()[drawn.name][1], random.Random(drawn.seed)
+    members, minority = SYSTEMS[system["kind"]].topology.members(system), minority_of(system)
     # Corruption outlasts its fault unnoticed, so it must not add up to a majority over the run.
-    candidates = members[:most] if fault.needs_checksums else members
-    targets = chance.sample(candidates, chance.randint(1, min(most, 8)))
-    return {**fault.spec(targets, chance), "duration": f"{drawn.duration_ms}ms", "seed": drawn.seed}
+    candidates = members[:minority] if fault.needs_checksums else members
+    targets = rng.sample(candidates, rng.randint(1, min(minority, 8)))
+    return {**fault.spec(targets, rng), "duration": f"{drawn.duration_ms}ms", "seed": drawn.seed}

@@ -1,8 +1,8 @@
 """The allowlist of fields for raw Kubernetes manifests in a scenario. Pure.
 
-The operator creates them with its own rights, which a Scenario's author may not have. So the list is of what
-is allowed: a field that Kubernetes will have one day is refused until somebody has thought about it
-(docs/decisions/0020). What the Pod Security level `restricted` requires is filled in by `plain`.
+The operator creates them with its own rights, which a Scenario's author may not have. So the list says what
+is allowed, and a field that Kubernetes adds later is refused until somebody has reviewed it
+(docs/decisions/0020). `manifests.py` fills in what the Pod Security level `restricted` requires.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -20,7 +20,7 @@ Check = Callable[[Any], str]
 
 
 def one_of(*values: Any) -> Check:
-    """These values only; the first is the one to write."""
+    """Returns a check that allows only these values, and recommends the first."""
     return lambda value: "" if value in values else f"write {_written(values[0])}, or leave it out"
 
 
@@ -157,7 +157,7 @@ SPECS: Final[dict[str, Shape]] = {
         **dict.fromkeys(("minAvailable", "maxUnavailable", "unhealthyPodEvictionPolicy")),
     },
 }
-"""The spec of each kind that there may be."""
+"""The allowed spec of each kind that a scenario may contain."""
 
 ADVICE: Final[dict[str, str]] = {
     "volumeClaimTemplates": "a claim of this name may be somebody's, and outlives the run: write a volume "
@@ -173,16 +173,16 @@ ADVICE: Final[dict[str, str]] = {
 
 
 def refused_fields(spec: Mapping[str, Any], shape: Shape, path: str = "spec") -> Iterator[str]:
-    """A sentence for every field that is not allowed, with what to write.
+    """Yields a sentence for every field that is not allowed, with what to write instead.
 
-    What has another type than it should is passed over: the API server says so.
+    A value of the wrong type is skipped, because the API server reports that.
     """
     for name, value in spec.items():
-        where = f"{path}.{name}"
+        field_path = f"{path}.{name}"
         if name not in shape:
-            yield f"{where} is not for scenarios: {ADVICE.get(name, 'leave it out')}"
+            yield f"{field_path} is not for scenarios: {ADVICE.get(name, 'leave it out')}"
         elif value is not None:
-            yield from _below(value, shape[name], where)
+            yield from _below(value, shape[name], field_path)
 
 
 def _below(value: Any, allowed: Any, where: str) -> Iterator[str]:
@@ -192,5 +192,5 @@ def _below(value: Any, allowed: Any, where: str) -> Iterator[str]:
     elif isinstance(allowed, dict) and isinstance(value, Mapping):
         yield from refused_fields(value, allowed, where)
     elif isinstance(allowed, list) and isinstance(value, list):
-        for index, item in enumerate(value):
-            yield from _below(item, allowed[0], f"{where}[{index}]")
+        for index, element in enumerate(value):
+            yield from _below(element, allowed[0], f"{where}[{index}]")

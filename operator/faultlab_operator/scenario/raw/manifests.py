@@ -10,28 +10,28 @@ from faultlab_operator.scenario.resource import PLAIN_KINDS, Scenario, SystemMan
 from faultlab_operator.systems import SYSTEMS
 
 OURS: Final = "faultlab.dev/"
-"""Labels that begin so say whose member a pod is: the operator's to write."""
+"""Labels with this prefix say which system a pod belongs to, so only the operator may set them."""
 
 WITH_PODS: Final = ("StatefulSet", "Deployment")
 
 
 def is_plain(kind: str) -> bool:
-    """Whether the kind is Kubernetes' own."""
+    """Returns whether the kind is one of Kubernetes' own."""
     return kind in PLAIN_KINDS
 
 
 def plain_spec(scenario: Scenario, system: SystemManifest) -> dict[str, Any]:
-    """The manifest's spec as it is created.
+    """Returns the spec with which a raw manifest is created.
 
-    Its pods get what the Pod Security level `restricted` requires, and the scenario's label; what selects
-    pods selects by this label too, so that it never adopts, or guards, anybody else's.
+    Its pods get the scenario's label, and what the Pod Security level `restricted` requires. Its selector
+    gets that label too, so that it never adopts or guards anybody else's pods.
     """
     spec = deepcopy(system.spec.wire())
-    own = {SCENARIO: scenario.metadata.name}
+    scenario_label = {SCENARIO: scenario.metadata.name}
     if system.kind in (*WITH_PODS, "PodDisruptionBudget"):
-        _within(spec, "selector", "matchLabels").update(own)
+        _within(spec, "selector", "matchLabels").update(scenario_label)
     if system.kind in WITH_PODS:
-        _within(spec, "template", "metadata", "labels").update(own)
+        _within(spec, "template", "metadata", "labels").update(scenario_label)
         _secure(_within(spec, "template", "spec"))
     return spec
 
@@ -48,8 +48,10 @@ def _secure(pod: dict[str, Any]) -> None:
 
 
 def _within(obj: dict[str, Any], *path: str) -> dict[str, Any]:
-    """The object at this path, made where there is none. One that is no object is left for the API server to
-    refuse."""
+    """Returns the nested object at this path, and creates it if it is missing.
+
+    A value that is not an object is left as it is, for the API server to refuse.
+    """
     for name in path:
         if obj.get(name) is None:
             obj[name] = {}
@@ -67,11 +69,11 @@ def _containers(pod: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
 
 
 def spec_errors(scenario: Scenario) -> list[str]:
-    """Why the scenario's plain manifests are not created, a sentence for each thing that is wrong."""
+    """Returns a sentence for each reason why the scenario's raw manifests cannot be created."""
     systems = scenario.spec.systems
     configs = {system.metadata.name for system in systems if system.kind == "ConfigMap"}
-    makers = {each.metadata.name: each.kind for each in systems if _has_children(each.kind)}
-    found = []
+    makers = {system.metadata.name: system.kind for system in systems if _has_children(system.kind)}
+    errors: list[str] = []
     for system in systems:
         if is_plain(system.kind):
             problems = [*_of_labels(system), *refused_fields(system.spec.wire(), SPECS[system.kind])]
@@ -80,12 +82,12 @@ def spec_errors(scenario: Scenario) -> list[str]:
                 problems.append(
                     f"the scenario's {maker} of this name has children of this name: write another"
                 )
-            found += [f"{system.kind} {system.metadata.name}: {each}" for each in problems]
-    return found
+            errors += [f"{system.kind} {system.metadata.name}: {problem}" for problem in problems]
+    return errors
 
 
 def _has_children(kind: str) -> bool:
-    """Whether objects are made for the system; others take in pods that are there."""
+    """Returns whether the lab creates objects for this kind of system. Others adopt existing pods."""
     return kind in SYSTEMS and SYSTEMS[kind].topology.selects is None
 
 
@@ -114,7 +116,7 @@ def _of_configs(system: SystemManifest, configs: set[str]) -> Iterator[str]:
 
 
 def _mappings(value: Any, key: str = "") -> Iterator[tuple[str, Mapping[str, Any]]]:
-    """Every object in a document, with the field that contains it."""
+    """Yields every object in a document, with the name of the field that contains it."""
     if isinstance(value, Mapping):
         yield key, value
         for name, inner in value.items():
@@ -129,10 +131,10 @@ def not_rolled_out(obj: Mapping[str, Any]) -> str:
     kind = obj["kind"]
     if kind not in WITH_PODS:
         return ""
-    status, wanted = obj.get("status") or {}, obj["spec"].get("replicas", 1)
+    status, replicas = obj.get("status") or {}, obj["spec"].get("replicas", 1)
     if status.get("observedGeneration", 0) < obj["metadata"].get("generation", 1):
         return "it has not been checked yet"
     counts = ("updatedReplicas", "readyReplicas" if kind == "StatefulSet" else "availableReplicas")
     up = min(status.get(count) or 0 for count in counts)
-    fits = up >= wanted and (status.get("replicas") or 0) <= wanted
-    return "" if fits else f"{up} of {wanted} pods are ready"
+    fits = up >= replicas and (status.get("replicas") or 0) <= replicas
+    return "" if fits else f"{up} of {replicas} pods are ready"

@@ -1,4 +1,4 @@
-"""When the audits of a Locust file may begin, and how long the run waits for them. Pure."""
+"""Decides when the audits of a Locust file may begin, and how long the run waits for them. Pure."""
 
 from typing import Final
 
@@ -16,7 +16,7 @@ def timeout_s(spec: ScenarioSpec) -> float:
 
 
 def awaits_recovery(spec: ScenarioSpec, seen: Observation, waited_s: float) -> bool:
-    """Whether the load should go on for now, because its audits would find the service still down.
+    """Returns whether the load should go on for now, because its audits would find the service still down.
 
     These requests are in no period, so the wait changes the result of no bound.
     """
@@ -31,8 +31,8 @@ def audits_limit_s(spec: ScenarioSpec) -> float:
     """Returns the longest time that audits add to the end of a load."""
     if spec.load is None or spec.load.locustfile is None:
         return 0.0
-    turns = 1 if spec.load.workers == 1 else 2  # The master's listeners run after those of the workers.
-    return _recovery_limit_s(spec) + turns * (timeout_s(spec) + GRACE_S)
+    rounds = 1 if spec.load.workers == 1 else 2  # The master's listeners run after those of the workers.
+    return _recovery_limit_s(spec) + rounds * (timeout_s(spec) + GRACE_S)
 
 
 def _recovery_limit_s(spec: ScenarioSpec) -> float:
@@ -42,7 +42,7 @@ def _recovery_limit_s(spec: ScenarioSpec) -> float:
 def _is_serving(status: LoadStatus) -> bool:
     pace = status.pace
     if pace is None or status.phase != "running":
-        return True  # Nobody asks any more, so there is nothing to learn by waiting.
+        return True  # No more requests are sent, so there is nothing to learn by waiting.
     if not pace.operations_per_second:
         return not status.longest_wait_ms
     return pace.errors_per_second <= TOLERATED_ERRORS * pace.operations_per_second

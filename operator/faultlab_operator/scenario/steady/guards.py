@@ -34,13 +34,13 @@ SILENT_START_S: Final = 30.0
 
 
 def abort_reason(spec: ScenarioSpec, seen: Observation) -> str:
-    """The run's reason if one of its abort conditions is met; empty if none is."""
-    why = _condition_met(spec.abort_when, seen.load.status, timeouts_of(spec).request_ms)
-    if not why:
+    """Returns the reason to abort the run if one of its `abortWhen` conditions is met, or else ""."""
+    condition = _condition_met(spec.abort_when, seen.load.status, timeouts_of(spec).request_ms)
+    if not condition:
         return ""
     if any(fault.record.injected_at for fault in seen.faults.values()):
-        return f"{ABORTED} and all faults were healed at once, because {why}"
-    return f"{ABORTED} before any fault, because the service was already unhealthy: {why}"
+        return f"{ABORTED} and all faults were healed at once, because {condition}"
+    return f"{ABORTED} before any fault, because the service was already unhealthy: {condition}"
 
 
 def _condition_met(limits: AbortWhen | None, status: LoadStatus | None, timeout_ms: float) -> str:
@@ -63,8 +63,10 @@ def _condition_met(limits: AbortWhen | None, status: LoadStatus | None, timeout_
 
 
 def lacks_requests(spec: ScenarioSpec, status: LoadStatus) -> bool:
-    """Whether a longer warm-up would give the baseline that the expectations need."""
-    early = (each.entry() for each in spec.expectations if each.during in ("before", "warmUp"))
+    """Returns whether a longer warm-up would give the baseline that the expectations need."""
+    early = (
+        expectation.entry() for expectation in spec.expectations if expectation.during in ("before", "warmUp")
+    )
     needed = max(map(needed_requests, early), default=FEWEST)
     # Users who think for long all send their first request in the start-up, and then nothing for a while.
     if status.past_start_up is not None and status.past_start_up < needed:
@@ -73,24 +75,24 @@ def lacks_requests(spec: ScenarioSpec, status: LoadStatus) -> bool:
 
 
 def dead_start(spec: ScenarioSpec, status: LoadStatus, *, may_extend: bool) -> str:
-    """Returns the reason to end a run whose service fails even without a fault; empty while it may yet work.
+    """Returns the reason to end a run whose service fails even without a fault. Empty while it may yet work.
 
-    `may_extend` says that the warm-up has time left. That time counts from the first answer, which may never
-    come, so silence has a timeout of its own, which begins when the load's setup has ended.
+    `may_extend` says that the warm-up has time left. That time counts from the first response, which may
+    never come, so silence has a timeout of its own, which begins when the load's setup has ended.
     """
     waited_s = status.since_setup_ns / NS_PER_S
     limit_s = max(SILENT_START_S, timeouts_of(spec).longest_ms / 1000)
     silent = status.running_since_monotonic_ns is None and waited_s > limit_s
     if status.ok or (may_extend and not silent) or awaits_first_answers(spec, status):
         return ""
-    what = "no request succeeded"
+    problem = "no request succeeded"
     if silent:
-        what = f"no request was answered within {limit_s:.0f} s; if they take longer, raise requestTimeout"
-    return f"the service was already unhealthy before any fault: {what}"
+        problem = f"no request was answered within {limit_s:.0f} s; if they take longer, raise requestTimeout"
+    return f"the service was already unhealthy before any fault: {problem}"
 
 
 def depends_on_cpu(spec: ScenarioSpec) -> bool:
-    """Whether the verdict may rest on a time or a throughput, which a busy machine spoils."""
+    """Returns whether the verdict may rest on a time or a throughput, which a busy machine spoils."""
     if any(is_leak_check(expectation.entry()) for expectation in spec.expectations):
         return True
     checks = {check_of(expectation.entry()) for expectation in spec.expectations}
@@ -98,11 +100,11 @@ def depends_on_cpu(spec: ScenarioSpec) -> bool:
 
 
 def awaits_readiness(spec: ScenarioSpec, seen: Observation) -> bool:
-    """Whether more settling would tell a container that is slow to become ready from one that never will."""
-    return seen.starting and claims_recovery(each.entry() for each in spec.expectations)
+    """Returns whether more settling would show if a slow container ever becomes ready."""
+    return seen.starting and claims_recovery(expectation.entry() for expectation in spec.expectations)
 
 
 def settle_s(spec: ScenarioSpec) -> float:
-    """`settle`, or longer if `recovered` could not be decided within it."""
-    allowed_s = recovery_allowance_s(each.entry() for each in spec.expectations)
+    """Returns the length of the settling: `settle`, or longer if `recovered` needs more time."""
+    allowed_s = recovery_allowance_s(expectation.entry() for expectation in spec.expectations)
     return spec.settle.seconds if allowed_s is None else max(spec.settle.seconds, allowed_s + HOLD_S)

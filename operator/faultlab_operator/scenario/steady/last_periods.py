@@ -31,7 +31,8 @@ class LastPeriods:
         if since is None or status is None:
             return {}
         allowance_s = recovery_allowance_s(expectation.entry() for expectation in spec.expectations)
-        completed, counts = status.ok + status.fail + status.info, {}
+        completed = status.ok + status.fail + status.info
+        counts: dict[str, int] = {}
         for period, start_s in (("settle", 0.0), ("after", allowance_s or 0.0)):
             if (now - since).total_seconds() >= start_s + STATUS_AGE_S:
                 self._completed_before.setdefault(period, completed)
@@ -40,7 +41,7 @@ class LastPeriods:
 
 
 def lacks_last_requests(spec: ScenarioSpec, seen: Observation, overtime_s: float) -> bool:
-    """Whether the load should go on for more requests, although it was to end `overtime_s` ago."""
+    """Returns whether the load should go on for more requests, although it was to end `overtime_s` ago."""
     status = seen.load.status
     if status is None or status.phase != "running" or overtime_s >= MAX_OVERTIME_S:
         return False

@@ -15,7 +15,7 @@ SLACK_S: Final = 1.0
 
 def timeouts_of(spec: ScenarioSpec) -> Timeouts:
     request_ms = DEFAULT_TIMEOUT_MS if spec.request_timeout is None else spec.request_timeout.ms
-    return Timeouts(request_ms, {each.endpoint: each.timeout.ms for each in spec.endpoint_timeouts or ()})
+    return Timeouts(request_ms, {entry.endpoint: entry.timeout.ms for entry in spec.endpoint_timeouts or ()})
 
 
 def timeout_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
@@ -23,10 +23,10 @@ def timeout_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
     entries = spec.endpoint_timeouts or []
     if entries and not of_requests:
         yield "endpointTimeouts: only a service has endpoints, and this load is a store's: leave it out"
-    seen: Counter[str] = Counter()
+    counts: Counter[str] = Counter()
     for index, entry in enumerate(entries):
-        seen[entry.endpoint] += 1
-        if seen[entry.endpoint] > 1:
+        counts[entry.endpoint] += 1
+        if counts[entry.endpoint] > 1:
             yield f"endpointTimeouts[{index}]: an earlier entry has the same endpoint: leave one of them out"
         if entry.timeout.ms >= spec.timeout.ms:
             yield (
@@ -36,9 +36,9 @@ def timeout_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
 
 
 def awaits_first_answers(spec: ScenarioSpec, status: LoadStatus) -> bool:
-    """Whether the warm-up should go on, because the load's first long requests may still be answered.
+    """Returns whether the warm-up should go on, because the load's first long requests are still open.
 
-    Otherwise an endpoint that never answers would time out during the fault, which would get the blame.
+    Otherwise an endpoint that never responds would time out during the fault, which would get the blame.
     """
     since_ns = status.running_since_monotonic_ns
     if since_ns is None:
@@ -47,7 +47,7 @@ def awaits_first_answers(spec: ScenarioSpec, status: LoadStatus) -> bool:
 
 
 def awaits_last_answers(spec: ScenarioSpec, status: LoadStatus | None, overtime_s: float) -> bool:
-    """Whether the load should go on although it has settled `overtime_s` ago.
+    """Returns whether the load should go on for open requests, although it was to end `overtime_s` ago.
 
     A request that is open at the end counts only if its time is up. With a long timeout, a hang would be left
     out that the default would have shown.
@@ -58,7 +58,7 @@ def awaits_last_answers(spec: ScenarioSpec, status: LoadStatus | None, overtime_
 
 
 def _awaits_answers(spec: ScenarioSpec, status: LoadStatus, ago_s: float) -> bool:
-    """Whether a request is open that began more than `ago_s` ago, and may have time left."""
+    """Returns whether a request is open that began more than `ago_s` ago, and may have time left."""
     longest_ms = timeouts_of(spec).longest_ms
     if longest_ms <= DEFAULT_TIMEOUT_MS:
         return False

@@ -1,4 +1,4 @@
-"""Finds expectations that a scenario's load or timeline cannot answer. Pure."""
+"""Finds expectations that a scenario's load or timeline cannot decide. Pure."""
 
 from collections.abc import Iterator
 
@@ -24,7 +24,10 @@ from faultlab_operator.scenario.steady.timeouts import timeout_errors
 
 def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
     """Yields a message for each mistake. `of_requests` is true for a service's load, as in `RunRecord`."""
-    expect, has_faults = [each.entry() for each in spec.expectations], bool(spec.timeline or spec.nemesis)
+    expect, has_faults = (
+        [expectation.entry() for expectation in spec.expectations],
+        bool(spec.timeline or spec.nemesis),
+    )
     if spec.abort_when is not None and spec.load is None:
         yield "abortWhen watches a load, and this scenario has none: leave it out"
     if spec.load is not None and spec.load.reconnect_every is not None and not of_requests:
