@@ -1,4 +1,4 @@
-"""Everything that runs inside a pod, and what judges it."""
+"""Everything that runs inside a pod, and the checkers that judge it."""
 
 import logging
 
@@ -7,7 +7,7 @@ from faultlab.moved import keep_earlier_paths
 # The version of package, chart and image. After changing it, run `make generate`.
 __version__ = "0.3.0"
 
-# A library says nothing by itself: programs that want its log set up handlers of their own.
+# A library logs nothing by default: programs that want its log set up handlers of their own.
 logging.getLogger("faultlab").addHandler(logging.NullHandler())
 
 keep_earlier_paths(

@@ -8,7 +8,7 @@
         def read(self) -> list[int]: ...
 
 The lab makes one instance for each user, and calls one of its methods at a time. Each method may be `def` or
-`async def`. Returning means that the operation happened. An exception means that nobody knows, unless
+`async def`. Returning means that the operation happened. An exception means an unknown outcome, unless
 `failed` says otherwise. A failed `assert` in your own files fails the run.
 Keys are strings, and values are integers of up to 53 bits.
 """
@@ -36,11 +36,18 @@ Step: TypeAlias = Sequence[Any]
 
 
 class BaseClient(ABC):
-    """What the clients of all workloads have. A method that you do not override counts as absent."""
+    """The methods that the clients of all workloads share. A method that you do not override counts as
+    absent.
+
+    Derive from the class for your workload, such as `SetClient`, whose docstring has a whole example.
+    """
 
     @abstractmethod
     def open(self, member: str, members: list[str]) -> object:
-        """Connects, and changes no data. `member` is this client's `host:port`, and `members` has all."""
+        """Connects, and changes no data.
+
+        `member` is this client's `host:port`, and `members` lists all members.
+        """
 
     def setup(self) -> object:
         """Creates tables or topics. It is repeated at one member after another until it succeeds."""
@@ -55,13 +62,27 @@ class BaseClient(ABC):
         return None
 
     def failed(self, error: BaseException) -> _Result[bool]:
-        """Whether this error proves that the operation had no effect, and never will."""
+        """Returns whether this error proves that the operation had no effect, and never will."""
         del error
         return False
 
 
 class SetClient(BaseClient):
-    """For `workload: set`."""
+    """The client for `workload: set`, which adds unique values and checks that none is lost.
+
+    import redis
+    from faultlab.client import SetClient
+
+    class Client(SetClient):
+        def open(self, member, members):
+            self.db = redis.Redis.from_url(f"redis://{member}")
+
+        def add(self, value):
+            self.db.sadd("values", value)
+
+        def read(self):
+            return [int(value) for value in self.db.smembers("values")]
+    """
 
     @abstractmethod
     def add(self, value: int) -> object:
@@ -73,7 +94,22 @@ class SetClient(BaseClient):
 
 
 class RegisterClient(BaseClient):
-    """For `workload: register`."""
+    """The client for `workload: register`, which reads and writes single keys.
+
+    import redis
+    from faultlab.client import RegisterClient
+
+    class Client(RegisterClient):
+        def open(self, member, members):
+            self.db = redis.Redis.from_url(f"redis://{member}")
+
+        def get(self, key):
+            value = self.db.get(key)
+            return None if value is None else int(value)
+
+        def put(self, key, value):
+            self.db.set(key, value)
+    """
 
     @abstractmethod
     def get(self, key: str) -> _Result[int | None]:
@@ -89,7 +125,22 @@ class RegisterClient(BaseClient):
 
 
 class QueueClient(BaseClient):
-    """For `workload: queue`."""
+    """The client for `workload: queue`, which publishes messages and consumes them.
+
+    import redis
+    from faultlab.client import QueueClient
+
+    class Client(QueueClient):
+        def open(self, member, members):
+            self.db = redis.Redis.from_url(f"redis://{member}")
+
+        def enqueue(self, value):
+            self.db.rpush("jobs", value)
+
+        def dequeue(self):
+            value = self.db.lpop("jobs")
+            return None if value is None else int(value)
+    """
 
     @abstractmethod
     def enqueue(self, value: int) -> object:
@@ -101,7 +152,22 @@ class QueueClient(BaseClient):
 
 
 class LogClient(BaseClient):
-    """For `workload: log`."""
+    """The client for `workload: log`, which appends to logs with offsets, as in Kafka, and reads them back.
+
+    import redis
+    from faultlab.client import LogClient
+
+    class Client(LogClient):
+        def open(self, member, members):
+            self.db = redis.Redis.from_url(f"redis://{member}")
+
+        def send(self, key, value):
+            return self.db.rpush(key, value) - 1
+
+        def poll(self, key, offset):
+            values = self.db.lrange(key, offset, offset + 99)
+            return list(enumerate(map(int, values), start=offset))
+    """
 
     @abstractmethod
     def send(self, key: str, value: int) -> _Result[int]:
@@ -113,7 +179,27 @@ class LogClient(BaseClient):
 
 
 class ListAppendClient(BaseClient):
-    """For `workload: list-append`."""
+    """The client for `workload: list-append`, whose transactions append to lists and read them.
+
+    import redis
+    from faultlab.client import ListAppendClient
+
+    class Client(ListAppendClient):
+        def open(self, member, members):
+            self.db = redis.Redis.from_url(f"redis://{member}")
+
+        def txn(self, steps):
+            transaction = self.db.pipeline()
+            for f, key, value in steps:
+                if f == "append":
+                    transaction.rpush(key, value)
+                else:
+                    transaction.lrange(key, 0, -1)
+            return [
+                [f, key, value if f == "append" else list(map(int, reply))]
+                for (f, key, value), reply in zip(steps, transaction.execute())
+            ]
+    """
 
     @abstractmethod
     def txn(self, steps: list[Step]) -> _Result[Sequence[Step]]:

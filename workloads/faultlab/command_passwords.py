@@ -1,4 +1,4 @@
-"""Finds the passwords that well-known programs take without a telling name, as in `mysql -pPASSWORD`.
+"""Finds the passwords that well-known programs take in unobvious options, as in `mysql -pPASSWORD`.
 
 The program decides what an option means: `-p` is a password for mongosh, and a port for redis-cli.
 """
@@ -28,7 +28,7 @@ _SHELL_WORD: Final = (
 
 def find_in_arguments(words: Sequence[str]) -> dict[int, int]:
     """Maps the index of each word that ends with a password to the offset at which the password starts."""
-    offsets = {}
+    offsets: dict[int, int] = {}
     for index, word in enumerate(words):
         program = re.search(rf"{_PROGRAM}\Z", word)
         if program is None or (index > 0 and words[index - 1] in _NAME_OPTIONS):

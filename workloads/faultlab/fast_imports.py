@@ -7,9 +7,10 @@ from contextlib import contextmanager
 
 @contextmanager
 def without_collections() -> Iterator[None]:
-    """For large imports: they leave little garbage, and looking for it takes a tenth of their time.
+    """Disables the garbage collector within the block, to speed up large imports.
 
-    What exists at the end of the block is never scanned again.
+    Imports leave little garbage, and looking for it takes a tenth of their time. Objects that exist at the
+    end of the block are never scanned again.
     """
     gc.disable()
     try:

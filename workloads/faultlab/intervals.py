@@ -6,7 +6,7 @@ from itertools import pairwise
 
 
 class Intervals:
-    """The ranges are in order, include both ends, and neither overlap nor touch."""
+    """A set of integers, stored as sorted ranges that include both ends and neither overlap nor touch."""
 
     def __init__(self, ranges: Iterable[Sequence[int]] = ()) -> None:
         """`ranges` are pairs of a first and a last value, ordered by the first."""
@@ -21,7 +21,7 @@ class Intervals:
 
     @classmethod
     def of(cls, values: Iterable[int]) -> "Intervals":
-        """Takes values in any order, with repetitions."""
+        """Builds the set from values in any order, which may repeat."""
         ordered = sorted(values)
         gaps = [(before, after) for before, after in pairwise(ordered) if after - before > 1]
         firsts = ordered[:1] + [after for _, after in gaps]
@@ -30,28 +30,28 @@ class Intervals:
 
     def add(self, value: int) -> None:
         firsts, lasts = self._firsts, self._lasts
-        place = bisect_right(firsts, value)
-        if place and value <= lasts[place - 1]:
+        index = bisect_right(firsts, value)
+        if index and value <= lasts[index - 1]:
             return
-        joins_left = place > 0 and lasts[place - 1] == value - 1
-        joins_right = place < len(firsts) and firsts[place] == value + 1
+        joins_left = index > 0 and lasts[index - 1] == value - 1
+        joins_right = index < len(firsts) and firsts[index] == value + 1
         if joins_left and joins_right:
-            del firsts[place], lasts[place - 1]
+            del firsts[index], lasts[index - 1]
         elif joins_left:
-            lasts[place - 1] = value
+            lasts[index - 1] = value
         elif joins_right:
-            firsts[place] = value
+            firsts[index] = value
         else:
-            firsts.insert(place, value)
-            lasts.insert(place, value)
+            firsts.insert(index, value)
+            lasts.insert(index, value)
 
     def ranges(self) -> list[list[int]]:
-        """In the form that the constructor takes and JSON keeps."""
+        """Returns the `[first, last]` pairs, which can be stored as JSON and passed to the constructor."""
         return [[first, last] for first, last in zip(self._firsts, self._lasts, strict=True)]
 
     def __contains__(self, value: int) -> bool:
-        place = bisect_right(self._firsts, value)
-        return place > 0 and value <= self._lasts[place - 1]
+        index = bisect_right(self._firsts, value)
+        return index > 0 and value <= self._lasts[index - 1]
 
     def __bool__(self) -> bool:
         return bool(self._firsts)
@@ -70,13 +70,13 @@ class Intervals:
         return self - (self - other)
 
     def __sub__(self, other: "Intervals") -> "Intervals":
-        left = []
+        remaining: list[tuple[int, int]] = []
         for first, last in zip(self._firsts, self._lasts, strict=True):
-            rest = first
-            for place in range(bisect_left(other._lasts, first), bisect_right(other._firsts, last)):
-                if other._firsts[place] > rest:
-                    left.append((rest, other._firsts[place] - 1))
-                rest = other._lasts[place] + 1
-            if rest <= last:
-                left.append((rest, last))
-        return Intervals(left)
+            next_value = first
+            for index in range(bisect_left(other._lasts, first), bisect_right(other._firsts, last)):
+                if other._firsts[index] > next_value:
+                    remaining.append((next_value, other._firsts[index] - 1))
+                next_value = other._lasts[index] + 1
+            if next_value <= last:
+                remaining.append((next_value, last))
+        return Intervals(remaining)

@@ -1,8 +1,8 @@
 """Replaces secrets by a placeholder in whatever the lab stores or prints.
 
-A secret is recognised by its place: the login of a URL, or the value of something with a secret's name. A
-`Finder` collects the values in such places, and a `Masker` that has them also masks them wherever else they
-appear, as in an exception's message.
+A secret is recognised by its context: it is the login of a URL, or the value of something with a secret's
+name. A `SecretFinder` collects the values in such contexts. A `Masker` that is given those values also masks
+them wherever else they appear, as in an exception's message.
 
 Possessive quantifiers keep the patterns' time linear. They follow only single characters: before Python
 3.11.5, they match wrongly after a group.
@@ -24,14 +24,19 @@ from faultlab.command_passwords import find_in_script
 PLACEHOLDER: Final = "__MASKED__"
 """Needs no quoting or escaping in a URL, YAML, JSON, CSV, HTML or a shell."""
 SHORTEST_KNOWN: Final = 6
-"""A shorter value is masked only in its place: elsewhere the same characters are probably something else."""
+"""A shorter value is masked only where its context marks it as a secret.
+
+Elsewhere the same characters are probably something else.
+"""
 MOST_KNOWN: Final = 10_000
-"""Further values, as from a large table of logins, are masked only in their places."""
+"""Further values, as from a large table of logins, are masked only where their context marks them."""
 
 Syntax = Literal["python", "prose", "text", "script", "config"]
-"""Each has the places of the one before it. In `python` only quoted values count; `prose` adds `TOKEN=abc`,
-`text` adds `--token abc`, `script` adds `mysql -pabc` and `echo 'token: abc'`, and `config` adds lines such
-as `token = abc`."""
+"""The kind of text, which decides where secrets are recognised. Each syntax extends the one before it.
+
+In `python` only quoted values count; `prose` adds `TOKEN=abc`, `text` adds `--token abc`, `script` adds
+`mysql -pabc` and `echo 'token: abc'`, and `config` adds lines such as `token = abc`.
+"""
 Span = tuple[int, int]
 Placeholders = Callable[[str, str], str]
 """Returns the placeholder for a secret, given the masked text before it and the secret."""
@@ -42,7 +47,7 @@ _SECRET_WORD: Final = re.compile(
     r".*(passwords?|passwd|passphrase|secrets?|token|credentials?|apikey|accesskey|secretkey|privatekey)"
     r"|authorization|creds"
 )
-"""Anywhere in a name, also with a prefix, as in PGPASSWORD."""
+"""Words that mark a secret anywhere in a name, also with a prefix, as in PGPASSWORD."""
 _SECRET_LAST_WORDS: Final = frozenset(
     {"auth", "bearer", "cookie", "jwt", "masterauth", "pass", "pat", "pw", "pwd", "requirepass", "sshpass"}
 )
@@ -77,7 +82,7 @@ _EVERYDAY_WORDS: Final = frozenset(
 _PLAIN: Final = re.compile(r"[A-Z]?[a-z]{1,12}|[A-Z]{1,12}|\d{1,8}")
 """One word or a short number."""
 _ROUTE: Final = re.compile(r"(/[a-z][a-z_-]{0,23}+\d?){1,8}/?")
-"""As in RESET_PASSWORD = "/account/reset"."""
+"""A URL path, which is no secret, as in RESET_PASSWORD = "/account/reset"."""
 _VARIABLE: Final = re.compile(r"\$[A-Z_][A-Z0-9_]*|\$\(\w+\)|\$\{\w+\}")
 _TEMPLATE: Final = re.compile(
     r"\{[A-Za-z_{}]|\$\(|^%(\(\w+\))?s$|^(KEY|NAME|PASSWORD|SECRET|VALUE|\.\.\.)[,.:)`]*$"
@@ -92,10 +97,10 @@ _LOGIN: Final = re.compile(
 _GO_DSN: Final = re.compile(r"""(?<![^\s"'=])[\w.-]{1,128}+:(?!//)([^\s"']{1,256})@(?:(?:tcp|unix)?\(|/)""")
 """The login of Go's MySQL driver, which has no scheme: `app:password@tcp(db:3306)/shop`."""
 _LOGIN_IS_A_TOKEN: Final = re.compile(r"(https?|wss?|nats|rediss?)$", re.I)
-"""With these schemes, a login without a password is a token. In `ssh://git@host` it is a user."""
+"""The schemes in which a login without a password is a token. In `ssh://git@host` it is a user."""
 _TOKEN_AS_USER: Final = re.compile(r"(?=.*\d)[\w.~%=+-]{20,}")
 _NO_PASSWORDS: Final = frozenset({"", "x", "x-oauth-basic", "api_token"})
-"""What services want in place of the password when the user's name is a token."""
+"""The dummy passwords that services expect when the user name is a token."""
 _PARAMETER: Final = re.compile(r"""(?:[?#]|&(?:amp;)?)([\w.%-]{1,64}+)=([^\s&#?"'<>\\]++)""")
 _SIGNATURES: Final = re.compile(r"(.*[-_])?(sig|signature)", re.I)
 _SHORTEST_API_KEY: Final = 20
@@ -182,7 +187,7 @@ _PRIVATE_KEY: Final = re.compile(r"PRIVATE KEY-----(?>(?:\s|\\n)*)([^-]{16,}+)")
 MAX_SECRET_PARTS: Final = 4096
 """The number of parts that `split_secret` takes from one value."""
 _STEMS: Final = ("auth", "bearer", "cookie", "cred", "jwt", "key", "pass", "pat", "pw", "secret", "token")
-"""Every secret's name has one. Most texts have none, and need no closer look."""
+"""Every secret's name contains one of these stems. Most texts contain none, and need no further search."""
 
 
 def is_secret_name(name: str) -> bool:
@@ -204,13 +209,15 @@ def is_secret_name(name: str) -> bool:
 
 
 def is_about_a_secret(name: str) -> bool:
-    """Whether the name is that of something which comes with a secret, such as its user or its URL."""
+    """Returns whether the name ends in a word for something that accompanies a secret, such as `user` or
+    `url`.
+    """
     words = _WORD.findall(name)
     return bool(words) and words[-1].lower() in _ABOUT_A_SECRET
 
 
 def can_be_secret(value: str) -> bool:
-    """False for switches such as `true`, for references such as `$(TOKEN)`, and for the placeholder."""
+    """Returns False for switches such as `true`, references such as `$(TOKEN)`, and the placeholder."""
     return (
         value.lower() not in _NO_SECRETS
         and not _ANY_PLACEHOLDER.fullmatch(value)
@@ -219,8 +226,7 @@ def can_be_secret(value: str) -> bool:
 
 
 def mask_text(text: str, syntax: Syntax = "text") -> str:
-    """The text without credentials in URLs, and without the values of `NAME=value` and `--name value` where
-    the name is a secret's."""
+    """Masks credentials in URLs, and the values of `NAME=value` and `--name value` with a secret's name."""
     return Masker().mask(text, syntax)
 
 
@@ -241,9 +247,9 @@ def _parts_of(value: str) -> Iterator[str]:
             nodes += node.values() if isinstance(node, dict) else node
         elif isinstance(node, str):
             yield node
-            for item in re.split(r"[,;|\n]", node):
-                # The host and path of a URL are no secrets, and its login is found by its place.
-                fields = [] if "://" in item else [item.partition(":")[2], *item.split(":")]
+            for entry in re.split(r"[,;|\n]", node):
+                # The host and path of a URL are no secrets, and its login is found by its context.
+                fields = [] if "://" in entry else [entry.partition(":")[2], *entry.split(":")]
                 yield from (field.strip().strip("\"'") for field in fields)
 
 
@@ -264,16 +270,19 @@ class Numbering:
 
 
 class Masker:
-    """Masks secrets in their places, and known values anywhere, also URL-encoded, escaped or in base64.
+    """Masks secrets that their context reveals, and known values anywhere, also URL-encoded, escaped or in
+    base64.
 
-    `names` are further names that hold secrets. A value that is part of `public`, such as a password that is
-    also the system's name, is masked only in its place.
+    `values` are the known secrets, and `names` are further names that hold secrets. A value that occurs in
+    `public`, such as a password that is also the system's name, is masked only where its context reveals it.
     """
 
     def __init__(self, values: Iterable[str] = (), names: Iterable[str] = (), public: str = "") -> None:
         self.names = frozenset(map(_normal, names))
         self._forms: dict[str, set[str]] = {}
-        """By their first characters, so that the time to search does not grow with their number."""
+        """The encodings of the known values, by their first characters, so that the time to search does not
+        grow with their number.
+        """
         for value in list(dict.fromkeys(values))[:MOST_KNOWN]:
             if value.lower() not in _EVERYDAY_WORDS and value not in public and PLACEHOLDER not in value:
                 for form in _forms_of(value):
@@ -284,7 +293,10 @@ class Masker:
         return _is_secret_name(name) or (bool(self.names) and _normal(name.rpartition(".")[2]) in self.names)
 
     def is_list_of_secrets(self, name: str) -> bool:
-        """Also true for a plural such as `tokens`, which is a count unless its value is a list."""
+        """Returns whether a list with this name holds secrets.
+
+        Unlike `is_secret`, it accepts a plural such as `tokens`, which is a count unless its value is a list.
+        """
         return self.is_secret(name) or (name.endswith(("s", "S")) and self.is_secret(name[:-1]))
 
     def may_name_a_secret(self, text: str) -> bool:
@@ -310,7 +322,10 @@ class Masker:
         return _replaced(text, spans, placeholders)
 
     def accept(self, value: str) -> bool:
-        """Whether this text in the place of a secret is one, and no template or route. If so, notes it."""
+        """Returns whether a candidate really is a secret, and not a template or a route.
+
+        If so, calls `note`.
+        """
         if not can_be_secret(value) or _TEMPLATE.search(value) or _ROUTE.fullmatch(value):
             return False
         self.note(value)
@@ -325,7 +340,7 @@ class Masker:
     def mask_embedded(self, text: str, syntax: Syntax) -> str:
         """Masks an argument or a variable's value, which may be a whole script or configuration file.
 
-        As in a file, a plain word that only `syntax` finds is masked only in its place.
+        As in a file, a plain word that only `syntax` finds is masked only where it is found.
         """
         return self.for_a_file().mask(self.mask(text), syntax)
 
@@ -337,7 +352,7 @@ class Masker:
         return PLACEHOLDER
 
     def note(self, value: str) -> None:
-        """Called with each secret that is found in its place."""
+        """Called with each secret that its context reveals. Subclasses override it to collect the secrets."""
 
     def _known_values(self, text: str) -> Iterator[Span]:
         forms = self._forms
@@ -382,31 +397,35 @@ class Masker:
         if not self.may_name_a_secret(text):
             return
         for names, values in _patterns(syntax):
-            done = 0
-            for named in names.finditer(text):
-                if named.end() < done or not self.is_secret(named["name"]):
+            searched_until = 0
+            for name_match in names.finditer(text):
+                if name_match.end() < searched_until or not self.is_secret(name_match["name"]):
                     continue
-                if found := values.match(text, named.end()):
-                    done = found.end()
-                    value = found["value"].removeprefix(_scheme_of(found["value"]))
-                    if self.holds_a_secret(named["name"], value):
-                        yield found.end("value") - len(value), found.end("value")
+                if value_match := values.match(text, name_match.end()):
+                    searched_until = value_match.end()
+                    value = value_match["value"].removeprefix(_scheme_of(value_match["value"]))
+                    if self.holds_a_secret(name_match["name"], value):
+                        yield value_match.end("value") - len(value), value_match.end("value")
         for key in _PRIVATE_KEY.finditer(text):
             yield key.span(1)
         if syntax == "config":
             yield from self._in_lists_and_blocks(text)
 
     def _in_lists_and_blocks(self, text: str) -> Iterator[Span]:
-        """The load's image has no YAML parser, and a template or a piece of a file would not parse anyway."""
+        """Yields the spans of secrets in lists and in YAML's block scalars.
+
+        It uses patterns, because the load's image has no YAML parser, and a template or a piece of a file
+        would not parse anyway.
+        """
         for key in _KEY_OF_LIST.finditer(text):
             if self.is_list_of_secrets(key["name"]):
-                for item in _ITEM.finditer(text, *key.span("items")):
-                    yield item.span(item.lastindex or 0)
-        done = 0
+                for element in _ITEM.finditer(text, *key.span("items")):
+                    yield element.span(element.lastindex or 0)
+        searched_until = 0
         for key in _KEY_OF_BLOCK.finditer(text):
-            if key.start() >= done and key["scalar"] and self.is_secret(key["name"]):
-                for start, done in _lines_of_block(text, key):
-                    yield start, done
+            if key.start() >= searched_until and key["scalar"] and self.is_secret(key["name"]):
+                for start, searched_until in _lines_of_block(text, key):
+                    yield start, searched_until
             elif not key["scalar"] and self.is_list_of_secrets(key["name"]):
                 yield from _items_of_block(text, key)
 
@@ -417,12 +436,12 @@ class Masker:
 
 
 class Finder(Masker):
-    """Collects the secrets that it masks, for a Masker that is to know them."""
+    """A masker that also collects the secrets it finds, so that another `Masker` can mask them everywhere."""
 
     def __init__(self, names: Iterable[str] = ()) -> None:
         super().__init__(names=names)
         self.values: dict[str, None] = {}
-        """In the order in which they were found."""
+        """The secrets, as an ordered set in the order in which they were found."""
         self._in_a_file = False
 
     def for_a_file(self) -> Self:
@@ -458,33 +477,41 @@ _is_secret_name: Final = lru_cache(maxsize=1024)(is_secret_name)
 
 @lru_cache
 def _patterns(syntax: Syntax) -> list[tuple[re.Pattern[str], re.Pattern[str]]]:
-    """Compiled on first use, since every command imports this module."""
+    """Returns the pairs of a name's and a value's pattern.
+
+    They are compiled on first use, since every command imports this module.
+    """
     return [(re.compile(name, re.M), re.compile(value, re.M)) for name, value in _NAMED_VALUES[syntax]]
 
 
 def _normal(name: str) -> str:
-    """One spelling for an option, its setting and its variable: --api-token, api_token, LOCUST_API_TOKEN."""
+    """Returns one spelling for an option, its setting and its variable: --api-token, api_token,
+    LOCUST_API_TOKEN.
+    """
     return name.lstrip("-").lower().replace("_", "-").removeprefix("locust-")
 
 
 def _scheme_of(value: str) -> str:
-    found = _SCHEME.match(value)
-    return found[0] if found else ""
+    """Returns the prefix of an Authorization value, such as `Bearer `, or an empty string."""
+    match = _SCHEME.match(value)
+    return match[0] if match else ""
 
 
 def _lines_of_block(text: str, key: re.Match[str]) -> Iterator[Span]:
     """Yields the lines of the YAML block scalar after this key."""
-    at = key.end()
-    while (line := _LINE.match(text, at)) and (not line["text"] or len(line["indent"]) > len(key["indent"])):
+    position = key.end()
+    while (line := _LINE.match(text, position)) and (
+        not line["text"] or len(line["indent"]) > len(key["indent"])
+    ):
         yield line.span("text")
-        at = line.end()
+        position = line.end()
 
 
 def _items_of_block(text: str, key: re.Match[str]) -> Iterator[Span]:
     """Yields the items of the YAML list after this key, up to the first that is not a single value."""
-    at = key.end()
-    while line := _LINE.match(text, at):
-        at, value = line.end(), line["text"].partition(" #")[0].rstrip()
+    position = key.end()
+    while line := _LINE.match(text, position):
+        position, value = line.end(), line["text"].partition(" #")[0].rstrip()
         if not value or value.startswith("#"):
             continue
         is_mapping = not value.startswith(("'", '"')) and (": " in value or value.endswith(":"))
@@ -495,7 +522,7 @@ def _items_of_block(text: str, key: re.Match[str]) -> Iterator[Span]:
 
 
 def _escaped(value: str) -> set[str]:
-    """The value as it is, and within a string of JSON, Python or HTML."""
+    """Returns the value itself, and its escaped forms within a string of JSON, Python or HTML."""
     as_json, data = json.dumps(value)[1:-1], value.encode(errors="replace")
     forms = {value, as_json, as_json.replace("/", "\\/"), json.dumps(value, ensure_ascii=False)[1:-1]}
     # Python escapes a single quote only in a string that has a double quote too.
@@ -504,19 +531,21 @@ def _escaped(value: str) -> set[str]:
 
 
 def _forms_of(value: str) -> set[str]:
-    """The ways in which programs write the value."""
+    """Returns the forms in which programs may write the value: escaped, URL-encoded or in base64."""
     if len(value) < SHORTEST_KNOWN:
         return set()
     data = value.encode(errors="replace")
-    # Twice, as when an exception's repr has an answer in JSON.
-    forms = {twice for once in _escaped(value) for twice in _escaped(once)}
+    # Escape twice, as when an exception's repr contains a JSON response.
+    forms: set[str] = set()
+    for escaped in _escaped(value):
+        forms.update(_escaped(escaped))
     forms |= {" ".join(value.split()), quote_plus(data)}
     forms |= {quote(data, safe=safe) for safe in ("", "/", "!#$%&'()*+,/:;=?@[]~")}
     for offset in range(3):
         # Within longer data, as in a Basic login, the first and last characters depend on the neighbours.
         encoded = base64.b64encode(bytes(offset) + data).decode()
-        own = encoded[(offset * 4 + 2) // 3 : (offset + len(data)) * 4 // 3]
-        forms |= {own, own.replace("+", "-").replace("/", "_"), quote(own, safe="")}
+        stable_part = encoded[(offset * 4 + 2) // 3 : (offset + len(data)) * 4 // 3]
+        forms |= {stable_part, stable_part.replace("+", "-").replace("/", "_"), quote(stable_part, safe="")}
     return {form for form in forms if len(form) >= SHORTEST_KNOWN}
 
 
@@ -527,12 +556,12 @@ def _is_part_of_a_word(text: str, start: int, end: int) -> bool:
         return False
     neighbours = text[max(0, start - 1) : start], text[end : end + 1]
     if found.isdigit():
-        return any(each.isdigit() for each in neighbours)
-    return found.isalpha() and found.islower() and any(each.islower() for each in neighbours)
+        return any(character.isdigit() for character in neighbours)
+    return found.isalpha() and found.islower() and any(character.islower() for character in neighbours)
 
 
 def _replaced(text: str, spans: list[Span], placeholders: Placeholders | None) -> str:
-    """The text with one placeholder for each span, or for each group of spans that overlap."""
+    """Returns the text with one placeholder for each span, or for each group of spans that overlap."""
     merged: list[Span] = []
     for start, end in sorted(spans):
         if merged and start < merged[-1][1]:
@@ -540,9 +569,9 @@ def _replaced(text: str, spans: list[Span], placeholders: Placeholders | None) -
         else:
             merged.append((start, end))
     parts: list[str] = []
-    done = 0
+    copied_until = 0
     for start, end in merged:
-        parts.append(text[done:start])
+        parts.append(text[copied_until:start])
         parts.append(placeholders("".join(parts), text[start:end]) if placeholders else PLACEHOLDER)
-        done = end
-    return "".join(parts) + text[done:]
+        copied_until = end
+    return "".join(parts) + text[copied_until:]

@@ -46,8 +46,8 @@ def main(argv: Sequence[str] | None = None) -> None:
     """The console script. Exits 0 after SIGTERM or SIGINT, 2 for bad configuration, 65 (EXIT_DATA) when its
     data is lost or damaged, 1 if it cannot run for another reason."""
     arguments = _parser().parse_args(argv)
-    # As PID 1 of its container, a process without a handler would not hear SIGTERM while it still loads; and
-    # Ctrl-C then, or while a leader is looked for, is no error either.
+    # As PID 1 of its container, a process without a handler would ignore SIGTERM while it is still loading.
+    # Ctrl-C during loading, or during the search for a leader, is no error either.
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: sys.exit(0))
     try:
@@ -299,7 +299,7 @@ PROGRAMS: Final = {
 
 
 def read_config(path: Path, kind: type[ConfigT], of: str) -> ConfigT:
-    """Reads the configuration in `path`; raises ConfigError, in which `of` names the expected system."""
+    """Decodes the JSON file at `path` as `kind`. Raises ConfigError, which mentions `system_description`."""
     try:
         if path.stat().st_size > _MAX_CONFIG_BYTES:
             raise ConfigError(f"{path} is longer than {_MAX_CONFIG_BYTES} bytes; is it the configuration?")
@@ -311,7 +311,7 @@ def read_config(path: Path, kind: type[ConfigT], of: str) -> ConfigT:
 
 
 def _complain(error: Exception | str, code: int) -> int:
-    """One line on standard error; gives the code back."""
+    """Logs the error, or prints it to standard error if logging is not set up. Returns `code` unchanged."""
     if logging.getLogger().hasHandlers():
         logging.getLogger("faultlab").error("%s", error)
     else:

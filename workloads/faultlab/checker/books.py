@@ -1,7 +1,7 @@
-"""Audits a shop: its databases against each other, and against what customers were told. Pure.
+"""Audits a shop: checks its databases against each other, and against the responses to customers. Pure.
 
-The judge and the simulator apply the same rules. Each takes one customer's books, read while no message or
-transaction was in flight, and yields what is wrong with them.
+The judge and the simulator apply the same rules. Each rule takes one customer's books, read while no message
+or transaction was in flight, and yields what is wrong with them.
 """
 
 from collections import Counter
@@ -13,15 +13,20 @@ from faultlab.contract.shop import FINAL, PRICES, PROGRESS, UNDONE_BY, Books, Or
 
 
 class Told(NamedTuple):
-    """A state that a customer was told about an order. `refused`: it was not placed, and never will be."""
+    """An order's state as the shop reported it to the customer.
+
+    `refused` means it was not placed, and never will be.
+    """
 
     order: str
     state: str
 
 
 class Problem(NamedTuple):
+    """One violation of an audit rule."""
+
     order: str | None
-    """None if it cannot be attributed to one order."""
+    """The order concerned; None if the problem cannot be attributed to one order."""
     text: str
 
 
@@ -41,40 +46,47 @@ class Audit:
         }
 
     def net(self, order: str, effect: str) -> int:
-        """How often an effect was applied and not compensated; negative if it was compensated too often."""
+        """Returns how often an effect was applied, minus how often it was compensated.
+
+        The result may be negative.
+        """
         return self.counts[order, effect] - self.counts[order, UNDONE_BY[effect]]
 
     def owed(self) -> int:
-        """The price of what was shipped to the customer, each order counted once."""
+        """Returns the price of what was shipped to the customer, each order counted once."""
         return sum(price for order, price in self.prices.items() if self.net(order, "shipped") > 0)
 
 
 def money_conserved(audit: Audit) -> Iterator[Problem]:
-    """A customer's balance fell by the price of what was shipped to her."""
+    """Yields a problem unless the customer's balance fell by the price of what was shipped."""
     owed = audit.owed()
     if audit.books.spent != owed:
-        odd = (
-            each for each in audit.prices if audit.net(each, "charged") != (audit.net(each, "shipped") > 0)
+        mismatched = (
+            order
+            for order in audit.prices
+            if audit.net(order, "charged") != (audit.net(order, "shipped") > 0)
         )
         text = f"{short(audit.customer)} paid ${audit.books.spent:,} for goods worth ${owed:,}"
-        yield Problem(next(odd, None), text)
+        yield Problem(next(mismatched, None), text)
 
 
 def stock_conserved(audit: Audit) -> Iterator[Problem]:
-    """What left the shelves is in parcels."""
+    """Yields the problems unless everything that was taken from stock has been shipped."""
     books = audit.books
-    odd = [order for order in audit.prices if audit.net(order, "reserved") != audit.net(order, "shipped")]
-    for order in odd:
+    mismatched = [
+        order for order in audit.prices if audit.net(order, "reserved") != audit.net(order, "shipped")
+    ]
+    for order in mismatched:
         reserved, parcels = audit.net(order, "reserved"), audit.net(order, "shipped")
         yield Problem(order, f"{short(order)} has {reserved} reservations and {parcels} parcels")
-    if not odd and books.units_taken != books.units_shipped:
+    if not mismatched and books.units_taken != books.units_shipped:
         yield Problem(
             None, f"{books.units_taken:,} units left the shelves and {books.units_shipped:,} were shipped"
         )
 
 
 def shipped_iff_paid(audit: Audit) -> Iterator[Problem]:
-    """An order is shipped if and only if it is paid."""
+    """Yields a problem for each order that is shipped and not paid, or paid and not shipped."""
     for order in audit.prices:
         paid, shipped = audit.net(order, "charged") > 0, audit.net(order, "shipped") > 0
         if paid != shipped:
@@ -84,7 +96,10 @@ def shipped_iff_paid(audit: Audit) -> Iterator[Problem]:
 
 
 def orders_finished(audit: Audit) -> Iterator[Problem]:
-    """Every order is confirmed and has all three effects, or is rejected or cancelled and has none."""
+    """Yields a problem for each order that has not finished cleanly.
+
+    An order must be confirmed and have all three effects, or be rejected or cancelled and have none.
+    """
     for order, row in audit.orders.items():
         effects = [effect for effect in UNDONE_BY if audit.net(order, effect) > 0]
         if row.state not in FINAL:
@@ -96,26 +111,30 @@ def orders_finished(audit: Audit) -> Iterator[Problem]:
 
 
 def effects_have_orders(audit: Audit) -> Iterator[Problem]:
-    """No service acted on an order that does not exist."""
+    """Yields a problem for each order that a service acted on, although it does not exist."""
     for order in audit.prices:
         if order not in audit.orders:
-            effects = ", ".join(effect for each, effect in audit.counts if each == order)
+            effects = ", ".join(effect for order_id, effect in audit.counts if order_id == order)
             yield Problem(order, f"{short(order)} was {effects}, but the orders service has no such order")
 
 
 def effects_once(audit: Audit) -> Iterator[Problem]:
-    """No effect was applied twice."""
+    """Yields a problem for each effect that was applied more than once."""
     for (order, effect), count in audit.counts.items():
         if count > 1:
             yield Problem(order, f"{short(order)} was {effect} {'twice' if count == 2 else f'{count} times'}")
 
 
 def answers_kept(audit: Audit) -> Iterator[Problem]:
-    """An order is in the state that a customer was told, or in one that can follow it."""
-    for order, told in dict.fromkeys(audit.told):
+    """Yields a problem for each order that is neither in the state reported to the customer nor in a later
+    one.
+    """
+    for order, reported in dict.fromkeys(audit.told):
         state = audit.orders[order].state if order in audit.orders else "absent"
-        if not _can_follow(told, state):
-            yield Problem(order, f"its customer was told that {short(order)} is {told}, but it is {state}")
+        if not _can_follow(reported, state):
+            yield Problem(
+                order, f"its customer was told that {short(order)} is {reported}, but it is {state}"
+            )
 
 
 def _can_follow(told: str, state: str) -> bool:
@@ -127,16 +146,16 @@ def _can_follow(told: str, state: str) -> bool:
 
 
 def read_models_agree(audit: Audit) -> Iterator[Problem]:
-    """Every projector ends with the states that the orders service has."""
+    """Yields a problem for each order whose final state in a projector differs from the orders service's."""
     for projector, states in audit.books.read_models.items():
         for order, row in audit.orders.items():
             if states.get(order) != row.state:
-                shown = f"shows it as {states[order]}" if order in states else "does not know it"
-                yield Problem(order, f"{short(order)} is {row.state}, but {projector} {shown}")
+                difference = f"shows it as {states[order]}" if order in states else "does not know it"
+                yield Problem(order, f"{short(order)} is {row.state}, but {projector} {difference}")
 
 
 def mails_once(audit: Audit) -> Iterator[Problem]:
-    """No confirmation was mailed twice."""
+    """Yields a problem for each confirmation that was mailed more than once."""
     for order, count in audit.books.mails.items():
         if count > 1:
             yield Problem(order, f"the confirmation of {short(order)} was mailed {count} times")
@@ -153,5 +172,5 @@ BOOKS: Final[Mapping[str, AuditRule]] = {
     "stockConserved": stock_conserved,
     "answersKept": answers_kept,
 }
-"""What must hold in every shop, by the name of the check. The most specific rules come first."""
+"""The invariants of every shop, by the name of the check. The most specific rules come first."""
 READ_MODELS: Final[Mapping[str, AuditRule]] = {"readModelsAgree": read_models_agree, "mailsOnce": mails_once}

@@ -1,7 +1,7 @@
-"""The likely cause of a history without an order: a write that is recorded as failed, and did happen.
+"""Finds a likely cause of a non-linearizable history: a write that is recorded as failed, but did happen.
 
-`fail` says that an operation certainly did not take effect. A client that records timeouts or lost
-connections so gives a wrong history of a store that may be right.
+`fail` means that an operation certainly did not take effect. A client that records timeouts or lost
+connections as `fail` produces a wrong history of a store that may be correct.
 """
 
 import math
@@ -24,16 +24,18 @@ _NOT_HELD = re.compile(r"not[-_ ]?(held|(lock[-_ ]?)?owne[rd])", re.IGNORECASE)
 def likely_cause(
     model: Model, window: Sequence[Operation], operations: Sequence[Operation], *, from_start: bool
 ) -> str | None:
-    """In words, which failed operation would give the window an order if it had happened; None: none does.
+    """Describes a failed operation that would make the window linearizable if it had happened; None if none
+    is found.
 
-    Conditional ones (cas) fail rightly all the time, so they are suspects only where a single answer
-    shows what they alone would have made.
+    A cas often fails legitimately, so it is a suspect only if the window is a single operation.
     """
-    keys = {key for operation in window for key in model.keys(operation)}
-    last = max((operation.end for operation in window if operation.end is not None), default=math.inf)
+    keys: set[str | None] = set()
+    for operation in window:
+        keys.update(model.keys(operation))
+    last_end = max((operation.end for operation in window if operation.end is not None), default=math.inf)
     deadline = time.monotonic() + _TIME_S
     for suspect in operations:
-        if suspect.outcome != "fail" or suspect.start > last or model.reads_only(suspect):
+        if suspect.outcome != "fail" or suspect.start > last_end or model.reads_only(suspect):
             continue
         if keys.isdisjoint(model.keys(suspect)) or (suspect.f == "cas" and len(window) > 1):
             continue
@@ -41,8 +43,8 @@ def likely_cause(
             return None
         if _is_plain_refusal(suspect, window):
             continue
-        happened = msgspec.structs.replace(suspect, outcome="info", end=None, result=None)
-        trial = sorted([*window, happened], key=lambda operation: operation.start)
+        as_unknown = msgspec.structs.replace(suspect, outcome="info", end=None, result=None)
+        trial = sorted([*window, as_unknown], key=lambda operation: operation.start)
         searches = [model.search(trial)] if from_start else model.searches_from_any(trial)
         if any(search.run(_BUDGET, deadline) for search in searches or ()):
             return (
@@ -53,15 +55,15 @@ def likely_cause(
 
 
 def _is_plain_refusal(suspect: Operation, window: Sequence[Operation]) -> bool:
-    """Whether it is a lock operation that nothing suggests took effect.
+    """Returns whether the suspect is a failed lock operation, and nothing suggests that it took effect.
 
-    Any extra release would explain two holders, so only a holder's own is suspect. An acquire is suspect only
-    if its process went on to release the lock.
+    Any extra release would explain two holders, so only a holder's own release is suspect. An acquire is
+    suspect only if its process went on to release the lock.
     """
     if suspect.f not in ("acquire", "release"):
         return False
-    own = sorted((op for op in window if op.process == suspect.process), key=lambda op: op.index)
+    own_operations = sorted((op for op in window if op.process == suspect.process), key=lambda op: op.index)
     if suspect.f == "acquire":
-        return [op.f for op in own if op.index > suspect.index][:1] != ["release"]
-    holds = [op.f for op in own if op.index < suspect.index][-1:] == ["acquire"]
-    return not holds or bool(_NOT_HELD.search(suspect.error or ""))
+        return [op.f for op in own_operations if op.index > suspect.index][:1] != ["release"]
+    held_lock = [op.f for op in own_operations if op.index < suspect.index][-1:] == ["acquire"]
+    return not held_lock or bool(_NOT_HELD.search(suspect.error or ""))

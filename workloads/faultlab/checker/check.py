@@ -52,7 +52,7 @@ IN_MEMORY = 200_000
 """A stream of more events is sorted by key on disk."""
 _SECONDS_PER_OPERATION = 0.0005
 _WINDOW_TIME_S = 10.0
-"""How long a window is made smaller once the history is known to be invalid; longer for a long key."""
+"""The time for shrinking the window of an invalid history. A key with many operations gets more."""
 _NOT_BY_LINES = "there is no order in which equal times are in the order of lines"
 _TOO_COARSE = (
     f"on {{}} {_NOT_BY_LINES}, which proves nothing: the times are too coarse, or the clocks too "
@@ -68,48 +68,53 @@ def check(
     memory_limit_mb: int = 1024,
     cores: int = 1,
 ) -> CheckResult:
-    """Whether the history's operations have an order that `model` and real time allow.
+    """Checks whether the history's operations have an order that `model` and real time allow.
 
     A long stream of events (not a list, which is in memory already) is checked key by key from a temporary
-    file, by up to `cores` forked processes. Budgets are in configurations, so the verdict does not depend on
-    the machine until time runs out. `time_limit_s=None` allows 60 s, and 1 s for every 2,000 operations.
+    file, by up to `cores` forked processes. Search budgets count configurations, so the verdict does not
+    depend on the machine until time runs out. `time_limit_s=None` allows 60 s, and 1 s for every 2,000
+    operations.
 
-    Raises UnknownModelError, and HistoryError where the history is not well formed or holds
-    operations that the model does not know. Running out of time or memory gives `unknown`, and so do times
-    that are too coarse: where there is no order with equal times as the lines have them, but one otherwise.
+    The verdict is `unknown` if time or memory runs out. It is also `unknown` if the times are too coarse,
+    that is, if there is an order only when events with equal times are taken out of the order of their lines.
+
+    Raises UnknownModelError, and HistoryError if the history is not well formed or contains operations that
+    the model does not know.
     """
     started = time.monotonic()
-    chosen = MODELS.get(model)
-    if chosen is None:
+    implementation = MODELS.get(model)
+    if implementation is None:
         raise UnknownModelError(f"there is no model {model!r}; there are {', '.join(sorted(MODELS))}")
     events = _buffered(events)
     if isinstance(events, Sequence) and model in ("register", "cas-register", "mixed"):
         proven = prove_registers(events, cas=model != "register")
         if proven and (time_limit_s is None or time.monotonic() - started < time_limit_s):
             return CheckResult("valid", model, *proven, _ms_since(started), _ordered(*proven))
-    operations = _paired(events, _AROUND_LOCKS if isinstance(chosen, MutexModel | FencedMutexModel) else ())
+    operations = _paired(
+        events, _AROUND_LOCKS if isinstance(implementation, MutexModel | FencedMutexModel) else ()
+    )
     count = operations.sizes.total() if isinstance(operations, Groups) else len(operations)
     if time_limit_s is None:
         time_limit_s = 60 + int(_SECONDS_PER_OPERATION * count)
     deadline = started + time_limit_s
     if isinstance(operations, Groups):
-        searched = search_on_disk(chosen, operations, deadline, memory_limit_mb << 20, cores)
+        searched = search_on_disk(implementation, operations, deadline, memory_limit_mb << 20, cores)
     else:
-        searched = search_in_memory(chosen, operations, deadline, memory_limit_mb << 20)
-    found, keys = searched.finding, searched.keys
+        searched = search_in_memory(implementation, operations, deadline, memory_limit_mb << 20)
+    finding, keys = searched.finding, searched.keys
 
     def result(verdict: Verdict, message: str) -> CheckResult:
         return CheckResult(verdict, model, count, keys, _ms_since(started), message)
 
-    where = f"at {found.name}" + (f" ({_NOT_BY_LINES})" if found.doubtful else "")
-    if found.kind == "invalid":
-        return _invalid(chosen, searched, count, started, deadline)
-    if found.kind == "out of memory":
+    where = f"at {finding.name}" + (f" ({_NOT_BY_LINES})" if finding.doubtful else "")
+    if finding.kind == "invalid":
+        return _invalid(implementation, searched, count, started, deadline)
+    if finding.kind == "out of memory":
         return result("unknown", f"out of memory: more than {memory_limit_mb} MiB, {where}")
-    if found.kind != "ordered":
+    if finding.kind != "ordered":
         return result("unknown", f"out of time after {round(time_limit_s, 2):g} s, {where}")
-    if found.coarse:
-        return result("unknown", _TOO_COARSE.format(", ".join(found.coarse[:5])))
+    if finding.coarse:
+        return result("unknown", _TOO_COARSE.format(", ".join(finding.coarse[:5])))
     message = _ordered(count, keys)
     if release := searched.release:
         message += (
@@ -134,6 +139,7 @@ def _buffered(events: Iterable[Event]) -> Iterable[Event]:
 
 
 def _paired(events: Iterable[Event], ignore: Collection[str]) -> list[Operation] | Groups:
+    """Pairs the events into operations: a list if the events are in memory, and otherwise buckets on disk."""
     if isinstance(events, StoredHistory) and not ignore:
         if events.malformed is not None:
             raise events.malformed
@@ -144,14 +150,17 @@ def _paired(events: Iterable[Event], ignore: Collection[str]) -> list[Operation]
 
 
 def _invalid(model: Model, searched: Searched, count: int, started: float, deadline: float) -> CheckResult:
-    found, operations = searched.finding, searched.operations
-    if found.phantom_read is None:
-        part = partition(operations, model)[found.place][1]
-        timeout_s = _WINDOW_TIME_S + _SECONDS_PER_OPERATION * len(part)
-        window = find_window(model, part, found.furthest, min(deadline, time.monotonic() + timeout_s))
+    """Shrinks the violation to a small window of operations, and explains it."""
+    finding, operations = searched.finding, searched.operations
+    if finding.phantom_read is None:
+        key_operations = partition(operations, model)[finding.place][1]
+        timeout_s = _WINDOW_TIME_S + _SECONDS_PER_OPERATION * len(key_operations)
+        window = find_window(
+            model, key_operations, finding.furthest, min(deadline, time.monotonic() + timeout_s)
+        )
     else:
-        window = Window([found.phantom_read], True, True)
-    message, attempt = explain(model, found.name, window.operations, from_start=window.from_start)
+        window = Window([finding.phantom_read], True, True)
+    message, attempt = explain(model, finding.name, window.operations, from_start=window.from_start)
     if not window.minimal:
         message += "; there was no time to make the window smaller"
     cause = likely_cause(model, window.operations, operations, from_start=window.from_start)
@@ -165,7 +174,7 @@ def _invalid(model: Model, searched: Searched, count: int, started: float, deadl
         searched.keys,
         _ms_since(started),
         message,
-        found.name,
+        finding.name,
         tuple(originals[operation.index] for operation in window.operations),
         window.from_start,
         tuple(operation.index for operation in attempt.order) if attempt else (),

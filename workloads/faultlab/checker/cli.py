@@ -45,11 +45,13 @@ def run(
     consistency: str | None = None,
     settle_s: float = SETTLE_S,
 ) -> int:
-    """Judges the history at `path` (`-`: standard input), writes the result to `out`; gives the exit code.
+    """Checks the history at `path` (`-` for standard input), writes the result to `out`, and returns the exit
+    code.
 
-    0 valid, 1 invalid, 2 unknown; 2 also where there is nothing to judge (the file cannot be read, is no
-    history or an empty one, or the model does not exist): then the reason goes to standard error, or into
-    the JSON. With neither `model` nor `consistency`, the history has to be one of transactions.
+    The code is 0 for valid, 1 for invalid and 2 for unknown. It is also 2 if there is nothing to check: the
+    file cannot be read, is no history or an empty one, or the model does not exist. The reason then goes to
+    standard error, or into the JSON. With neither `model` nor `consistency`, the history must consist of
+    transactions.
     """
     events = HistoryReader(None if str(path) == "-" else path)
     result: _Result | None
@@ -95,6 +97,7 @@ def _check(
     time_limit_s: float | None,
     settle_s: float,
 ) -> _Result:
+    """Picks the checker for the given model and consistency level, and runs it."""
     limit_s = 60 if time_limit_s is None else time_limit_s
     if model is not None and model not in (*MODELS, *isolation.MODELS):
         names = ", ".join(sorted([*MODELS, *isolation.MODELS]))
@@ -133,6 +136,7 @@ def _output(result: _Result, as_json: bool, consistency: str | None) -> str:
 
 
 def _failed(why: str, as_json: bool, out: TextIO) -> int:
+    """Prints why the history could not be checked, and returns the exit code 2."""
     if as_json:
         print(json.dumps({"result": "unknown", "error": why}, separators=(",", ":")), file=out)
     else:
@@ -141,7 +145,9 @@ def _failed(why: str, as_json: bool, out: TextIO) -> int:
 
 
 def render(result: CheckResult) -> str:
-    """The result as text: one line, and for an invalid history a table with a bar for each operation."""
+    """Formats the result as one line, followed for an invalid history by a table with a bar for each
+    operation.
+    """
     lines = [f"{result.result}: {result.message} (model {result.model}, {result.elapsed_ms / 1000:.2f} s)"]
     if result.window:
         lines += ["", *_table(result)]
@@ -149,20 +155,20 @@ def render(result: CheckResult) -> str:
 
 
 def _escaped(text: str) -> str:
-    """With control characters as JSON escapes, so that a history's text cannot forge a line of output."""
-    return _CONTROL.sub(lambda found: json.dumps(found[0])[1:-1], text)
+    """Replaces control characters by JSON escapes, so that a history's text cannot forge a line of output."""
+    return _CONTROL.sub(lambda match: json.dumps(match[0])[1:-1], text)
 
 
 def _table(result: CheckResult) -> list[str]:
-    shown = result.window[-_MOST_ROWS:]  # a window ends with the operation that cannot be ordered
-    first = min(operation.start for operation in shown)
-    last = max(operation.start if operation.end is None else operation.end for operation in shown)
+    visible = result.window[-_MOST_ROWS:]  # a window ends with the operation that cannot be ordered
+    first = min(operation.start for operation in visible)
+    last = max(operation.start if operation.end is None else operation.end for operation in visible)
     digits = 3 if last - first >= 100_000 else 6
-    places = {index: str(place) for place, index in enumerate(result.order, start=1)}
+    positions = {index: str(position) for position, index in enumerate(result.order, start=1)}
     rows = [("order", "event", "process", "operation", "member", "from ms", "to ms", "")]
     rows.extend(
         (
-            places.get(operation.index, "-"),
+            positions.get(operation.index, "-"),
             str(operation.index),
             str(operation.process),
             in_words(operation) + (" (info)" if operation.outcome == "info" else ""),
@@ -171,13 +177,15 @@ def _table(result: CheckResult) -> list[str]:
             "?" if operation.end is None else f"{operation.end / 1e6:.{digits}f}",
             _bar(operation, first, last),
         )
-        for operation in shown
+        for operation in visible
     )
-    cells = [[_escaped(cell) for cell in row] for row in rows]
-    widths = [max(len(row[column]) for row in cells) for column in range(7)]
+    cells = [list(map(_escaped, row)) for row in rows]
+    widths = [max(map(len, column)) for column in zip(*cells, strict=True)][:7]
     lines = ["  ".join([*map(str.ljust, row[:7], widths), row[7]]).rstrip() for row in cells]
-    if len(result.window) > len(shown):
-        lines.append(f"... and {len(result.window) - len(shown)} more before these (all of them with --json)")
+    if len(result.window) > len(visible):
+        lines.append(
+            f"... and {len(result.window) - len(visible)} more before these (all of them with --json)"
+        )
     lines.append("")
     if result.window_from_start:
         lines.append("order: position in the longest valid order found; - means that it has no place there.")
@@ -187,7 +195,7 @@ def _table(result: CheckResult) -> list[str]:
 
 
 def _bar(operation: Operation, first: int, last: int) -> str:
-    """The operation's time as a bar: |---| from start to end, |---> for one that never ended."""
+    """Draws the operation's time span: |---| from start to end, or |---> if it never ended."""
     span = max(1, last - first)
     start = (operation.start - first) * (_BAR - 1) // span
     if operation.end is None:

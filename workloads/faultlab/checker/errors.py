@@ -2,7 +2,15 @@
 
 
 class CheckerError(ValueError):
-    """The base of all errors of this package."""
+    """The base class of the checker's errors.
+
+    from faultlab.checker import CheckerError, check
+
+    try:
+        check([], "no-such-model")
+    except CheckerError as error:
+        print(error)
+    """
 
 
 class UnknownModelError(CheckerError):

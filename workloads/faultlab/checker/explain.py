@@ -10,7 +10,7 @@ from faultlab.history.operations import Operation
 
 _MOST_OPERATIONS = 60
 _MOST_LOCK_OPERATIONS = 1_000
-"""A lock's window keeps every hold before the clash, but they have hardly more than one order."""
+"""A lock's window keeps every tenure before the conflict, but these have hardly more than one order."""
 _MOST_CONFIGURATIONS = 20_000
 
 
@@ -24,8 +24,8 @@ class Attempt(NamedTuple):
 
 def longest_order(model: Model, window: Sequence[Operation]) -> Attempt | None:
     """Returns a window's longest order from the initial state; None if the window is too large to try."""
-    of_lock = all(operation.f in ("acquire", "release") for operation in window)
-    if len(window) > (_MOST_LOCK_OPERATIONS if of_lock else _MOST_OPERATIONS):
+    is_lock = all(operation.f in ("acquire", "release") for operation in window)
+    if len(window) > (_MOST_LOCK_OPERATIONS if is_lock else _MOST_OPERATIONS):
         return None
     budget = _MOST_CONFIGURATIONS * _MOST_OPERATIONS // max(len(window), _MOST_OPERATIONS)
     initial = model.initial()
@@ -40,13 +40,13 @@ def longest_order(model: Model, window: Sequence[Operation]) -> Attempt | None:
         if (placed, state) in seen:
             continue
         seen.add((placed, state))
-        certain = sum(window[place].end is not None for place in order)
+        certain = sum(window[index].end is not None for index in order)
         if certain > most_certain:
             most_certain, best = certain, (order, state)
-        for place in _may_come_next(window, placed, predecessors):
-            after = model.step(state, window[place])
+        for index in _may_come_next(window, placed, predecessors):
+            after = model.step(state, window[index])
             if after is not None:
-                stack.append(((*order, place), after))
+                stack.append(((*order, index), after))
     if stack and len(window) > _MOST_OPERATIONS:
         return None
     return _attempt(window, *best)
@@ -55,22 +55,25 @@ def longest_order(model: Model, window: Sequence[Operation]) -> Attempt | None:
 def _may_come_next(
     window: Sequence[Operation], placed: frozenset[int], predecessors: Mapping[int, int]
 ) -> Iterator[int]:
-    """Yields the places of the operations that real time and their processes allow next, the last first."""
-    left = [place for place in range(len(window)) if place not in placed]
-    first_end = min((end for place in left if (end := window[place].end) is not None), default=None)
-    for place in reversed(left):
-        if first_end is not None and window[place].start > first_end:
+    """Yields the indexes of the operations that real time and their processes allow next, the last first."""
+    remaining = [index for index in range(len(window)) if index not in placed]
+    first_end = min((end for index in remaining if (end := window[index].end) is not None), default=None)
+    for index in reversed(remaining):
+        if first_end is not None and window[index].start > first_end:
             continue
-        predecessor = predecessors.get(place, place)
-        if predecessor == place or predecessor in placed:
-            yield place
+        predecessor = predecessors.get(index, index)
+        if predecessor == index or predecessor in placed:
+            yield index
 
 
 def _attempt(window: Sequence[Operation], order: tuple[int, ...], state: Hashable) -> Attempt:
-    """Of the completed operations that the order leaves out, the one that ended first is stuck."""
-    left_out = [op for place, op in enumerate(window) if place not in order and op.end is not None]
+    """Builds the result for an order.
+
+    The stuck operation is the first to end among those that it leaves out.
+    """
+    left_out = [op for index, op in enumerate(window) if index not in order and op.end is not None]
     stuck = min(left_out, key=lambda op: op.end or 0, default=None)
-    return Attempt(tuple(window[place] for place in order), state, stuck)
+    return Attempt(tuple(window[index] for index in order), state, stuck)
 
 
 def in_words(operation: Operation) -> str:
@@ -78,44 +81,47 @@ def in_words(operation: Operation) -> str:
     value, result = operation.value, operation.result
     if operation.f == "cas" and isinstance(value, list) and len(value) == 2:
         return f"cas {in_json(value[0])} -> {in_json(value[1])}"
-    words = operation.f if value is None else f"{operation.f} {in_json(value)}"
+    text = operation.f if value is None else f"{operation.f} {in_json(value)}"
     if (
         operation.outcome == "ok"
         and (value is None or result not in (value, None))
         and operation.f not in _SILENT
     ):
-        words += f" -> {in_json(result)}"
-    return words
+        text += f" -> {in_json(result)}"
+    return text
 
 
 _SILENT = ("write", "put", "append", "delete", "acquire", "release")
 
 
 def operations_of(count: int) -> str:
-    """`1 operation`, `2 operations`."""
+    """Formats a count as `1 operation` or `2 operations`."""
     return f"{count:,} operation{'s' * (count != 1)}"
 
 
 def explain(
     model: Model, name: str, window: Sequence[Operation], *, from_start: bool
 ) -> tuple[str, Attempt | None]:
-    """Returns one sentence on why the window has no order, and the attempt that it describes."""
-    first = f"{operations_of(len(window))} on {name} {'has' if len(window) == 1 else 'have'} no order"
+    """Returns one sentence on why the window has no order, and the partial order described, if any."""
+    headline = f"{operations_of(len(window))} on {name} {'has' if len(window) == 1 else 'have'} no order"
     if not from_start:
-        return f"{first}, whatever the state before them was", None
+        return f"{headline}, whatever the state before them was", None
     attempt = longest_order(model, window)
     if attempt is None:
-        return first, None
+        return headline, None
     if attempt.stuck is None:
         reads = ", ".join(f"{in_words(op)} (event {op.index})" for op in window if op.f == "read")
-        return f"{first}: a read returned what had never been there by then: {reads}", attempt
-    what = f"{in_words(attempt.stuck)} (process {attempt.stuck.process}, event {attempt.stuck.index})"
+        return f"{headline}: a read returned what had never been there by then: {reads}", attempt
+    stuck = f"{in_words(attempt.stuck)} (process {attempt.stuck.process}, event {attempt.stuck.index})"
     if not attempt.order and len(window) == 1 and model.reads_only(attempt.stuck):
-        return f"{first}: {what} returned what nobody had begun to write by then", attempt
+        return f"{headline}: {stuck} returned what nobody had begun to write by then", attempt
     if not attempt.order:
-        return f"{first}: {what} cannot happen from the initial state, {model.show(attempt.state)}", attempt
-    shown = [in_words(operation) for operation in attempt.order]
-    if len(shown) > 6:
-        shown = [*shown[:2], "...", *shown[-3:]]
-    led = f"after {', '.join(shown)} the state is {model.show(attempt.state)}"
-    return f"{first}: {led}, where {what} cannot follow", attempt
+        return (
+            f"{headline}: {stuck} cannot happen from the initial state, {model.show(attempt.state)}",
+            attempt,
+        )
+    labels = [in_words(operation) for operation in attempt.order]
+    if len(labels) > 6:
+        labels = [*labels[:2], "...", *labels[-3:]]
+    prefix = f"after {', '.join(labels)} the state is {model.show(attempt.state)}"
+    return f"{headline}: {prefix}, where {stuck} cannot follow", attempt

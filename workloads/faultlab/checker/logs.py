@@ -14,6 +14,8 @@ Kind = Literal["unsent", "refused", "conflict", "duplicate", "wentBack", "skippe
 
 
 class Violation(NamedTuple):
+    """One way in which the sends and polls contradict an append-only log."""
+
     kind: Kind
     message: str
     """One sentence without its full stop."""
@@ -43,73 +45,86 @@ class Logs:
     def __init__(self, operations: Iterable[Operation]) -> None:
         """`operations` are ordered by start."""
         self.sends: dict[tuple[str | None, int], Operation] = {}
-        """By key and message."""
+        """The send operations, by key and message."""
         self.polls: list[Operation] = []
         self.sightings: list[Sighting] = []
         for operation in operations:
             if operation.f == "send":
                 self.sends[operation.key, operation.value] = operation
                 if operation.outcome == "ok":
-                    seen = Sighting(str(operation.key), operation.result, operation.value, operation)
-                    self.sightings.append(seen)
+                    observation = Sighting(str(operation.key), operation.result, operation.value, operation)
+                    self.sightings.append(observation)
             elif operation.f == "poll" and operation.outcome == "ok":
                 self.polls.append(operation)
                 for key, pairs in operation.result.items():
                     self.sightings += (Sighting(key, offset, message, operation) for offset, message in pairs)
 
     def misplaced(self) -> Iterator[Violation]:
-        """Yields what contradicts one log, in which each offset holds one message that was sent, and each
-        message has one offset. A message at an offset counts once, however often it was seen."""
+        """Yields the violations of the rule that each offset has one message that was sent, and each message
+        one offset.
+
+        A message at an offset counts once, however often it was seen.
+        """
         by_offset: dict[tuple[str, int], Sighting] = {}
         by_message: dict[tuple[str, int], Sighting] = {}
         known: set[tuple[str, int, int]] = set()
-        for seen in self.sightings:
-            key, operation = seen.key, seen.operation
-            if (key, seen.offset, seen.message) in known:
+        for observation in self.sightings:
+            key, operation = observation.key, observation.operation
+            if (key, observation.offset, observation.message) in known:
                 continue
-            known.add((key, seen.offset, seen.message))
-            where, send = f"in the log of key {key}", self.sends.get((key, seen.message))
+            known.add((key, observation.offset, observation.message))
+            where, send = f"in the log of key {key}", self.sends.get((key, observation.message))
             if send is None or send.start > (operation.end or 0):
-                yield Violation("unsent", f"{where}, {seen}, but nobody had sent that", (operation,))
+                yield Violation("unsent", f"{where}, {observation}, but nobody had sent that", (operation,))
             elif send.outcome == "fail":
-                sentence = f"{where}, {seen}, but its send had ended in {send.error}"
+                sentence = f"{where}, {observation}, but its send had ended in {send.error}"
                 yield Violation("refused", sentence, (send, operation))
-            first = by_offset.setdefault((key, seen.offset), seen)
-            if first is not seen:
-                yield Violation("conflict", f"{where}, {first}, but {seen}", (first.operation, operation))
-            first = by_message.setdefault((key, seen.message), seen)
-            if first is not seen:
-                yield Violation("duplicate", f"{where}, {first}, but {seen}", (first.operation, operation))
+            first = by_offset.setdefault((key, observation.offset), observation)
+            if first is not observation:
+                yield Violation(
+                    "conflict", f"{where}, {first}, but {observation}", (first.operation, operation)
+                )
+            first = by_message.setdefault((key, observation.message), observation)
+            if first is not observation:
+                yield Violation(
+                    "duplicate", f"{where}, {first}, but {observation}", (first.operation, operation)
+                )
 
     def out_of_order(self) -> Iterator[Violation]:
         """Yields the sends of one client that went back, and then the polls that went back or skipped."""
         first: dict[str, dict[int, Sighting]] = {}
         latest_send: dict[tuple[int | str, str], Sighting] = {}
-        for seen in self.sightings:
-            first.setdefault(seen.key, {}).setdefault(seen.offset, seen)
-            if seen.operation.f == "send":
-                before = latest_send.get((seen.operation.process, seen.key))
-                if before and before.offset > seen.offset:
-                    sentence = f"one client's sends to key {seen.key} went back: {before}, and then {seen}"
-                    yield Violation("wentBack", sentence, (before.operation, seen.operation))
-                latest_send[seen.operation.process, seen.key] = seen
+        for observation in self.sightings:
+            first.setdefault(observation.key, {}).setdefault(observation.offset, observation)
+            if observation.operation.f == "send":
+                before = latest_send.get((observation.operation.process, observation.key))
+                if before and before.offset > observation.offset:
+                    sentence = (
+                        f"one client's sends to key {observation.key} went back: {before}, "
+                        f"and then {observation}"
+                    )
+                    yield Violation("wentBack", sentence, (before.operation, observation.operation))
+                latest_send[observation.operation.process, observation.key] = observation
         known = {key: sorted(offsets) for key, offsets in first.items()}
         for poll in self.polls:
             for key, pairs in poll.result.items():
-                wanted = poll.value[key]
+                next_offset = poll.value[key]
                 for offset, _ in pairs:
-                    if offset < wanted:
+                    if offset < next_offset:
                         yield Violation(
                             "wentBack", f"{_poll_of(poll, key)} went back to offset {offset}", (poll,)
                         )
                         break
-                    if (due := known[key][bisect_left(known[key], wanted)]) < offset:
+                    if (due := known[key][bisect_left(known[key], next_offset)]) < offset:
                         yield self._skipped(poll, offset, first[key][due])
                         break
-                    wanted = offset + 1
+                    next_offset = offset + 1
 
     def _skipped(self, poll: Operation, returned: int, seen: Sighting) -> Violation:
-        """A poll cannot be blamed for a message that was sent after it had ended."""
+        """Returns the violation for a poll that skipped a message.
+
+        If the send began after the poll ended, the send is blamed.
+        """
         send = self.sends.get((seen.key, seen.message))
         if send and send.start > (poll.end or 0):
             sentence = (

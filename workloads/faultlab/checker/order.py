@@ -1,15 +1,16 @@
 """Two precedence orders of operations: the certain one, and the one implied by line order.
 
-*Certain*: an operation came before another if it ended, clocks' uncertainty included, before the other began,
-or if one process did them one after the other. Where times are equal or uncertain this leaves open which of
-two processes was first. No order that respects what is certain: the history is wrong, however that was.
+*Certain order*: an operation precedes another if it ended before the other began, clock uncertainty included,
+or if one process did them one after the other. If times are equal or uncertain, this leaves open which of two
+processes was first. A history that has no linearization in this order is invalid, whichever was first.
 
-*In the order of lines*: every event at the time that was recorded, equal times in the order of the history's
-lines. This says more, and perhaps too much. An order that respects even this: the history is right.
+*Line order*: every event happened at its recorded time, and equal times are in the order of the history's
+lines. This assumes more, and perhaps too much. A history that has a linearization even in this order is
+valid.
 
-Between the two lie histories that are undecidable, because their times are too coarse. (With several keys
-some of them are wrong after all: where one key has an order only if a process was first, and another only if
-it was not. Keys are checked one by one, so this is not found.)
+Between the two lie histories that are undecidable, because their times are too coarse. With several keys some
+of them are invalid after all: one key may have an order only if a process was first, and another only if it
+was not. Keys are checked one by one, so this is not detected.
 """
 
 from bisect import bisect_left, bisect_right
@@ -21,25 +22,25 @@ from faultlab.history.operations import Operation
 
 
 def certain_times(operations: Sequence[Operation]) -> Sequence[Operation]:
-    """The operations with times that never go back within a process, as uncertain ones may.
+    """Returns the operations with times that never go back within a process, as uncertain times may.
 
-    Each process's starts are moved up to the one before, its ends down to the one after, which says no more
-    than that they came one after the other. `operations` are in order of their invocations.
+    Each start is raised to the process's previous start, and each end lowered to its next end. That assumes
+    only that the operations came one after the other. `operations` are in the order of their invocations.
     """
     if not _is_uncertain(operations):
         return operations
     result = list(operations)
     starts: dict[int | str, int] = {}
-    for place, operation in enumerate(operations):
+    for position, operation in enumerate(operations):
         start = max(operation.start, starts.get(operation.process, operation.start))
         starts[operation.process] = start
         if start != operation.start:
             back, forward = operation.widened
             widened = (back - start + operation.start, forward)
-            result[place] = msgspec.structs.replace(operation, start=start, widened=widened)
+            result[position] = msgspec.structs.replace(operation, start=start, widened=widened)
     ends: dict[int | str, int] = {}
-    for place in range(len(result) - 1, -1, -1):
-        operation = result[place]
+    for position in range(len(result) - 1, -1, -1):
+        operation = result[position]
         if operation.end is None:
             continue
         end = min(operation.end, ends.get(operation.process, operation.end))
@@ -47,12 +48,12 @@ def certain_times(operations: Sequence[Operation]) -> Sequence[Operation]:
         if end != operation.end:
             back, forward = operation.widened
             widened = (back, forward - operation.end + end)
-            result[place] = msgspec.structs.replace(operation, end=end, widened=widened)
+            result[position] = msgspec.structs.replace(operation, end=end, widened=widened)
     return result
 
 
 def is_open(operations: Sequence[Operation]) -> bool:
-    """Whether the order of lines may say more of these than is certain."""
+    """Returns whether times are equal or uncertain, so that line order may imply more than is certain."""
     starts = {operation.start for operation in operations}
     return not starts.isdisjoint([operation.end for operation in operations]) or _is_uncertain(operations)
 
@@ -62,7 +63,7 @@ def _is_uncertain(operations: Sequence[Operation]) -> bool:
 
 
 def overlaps(operations: Sequence[Operation]) -> int:
-    """How many pairs of operations times alone leave open, where one has certainly happened."""
+    """Counts the pairs of completed operations whose order their times leave open."""
     ends = sorted(operation.end for operation in operations if operation.end is not None)
     return sum(
         bisect_right(ends, operation.end) - bisect_left(ends, operation.start)
@@ -72,20 +73,22 @@ def overlaps(operations: Sequence[Operation]) -> int:
 
 
 def in_order_of_lines(operations: Sequence[Operation]) -> list[Operation]:
-    """The operations with places among the recorded events as their times, so that no two are equal."""
-    moments: list[tuple[int, int, int, bool]] = []
-    for place, operation in enumerate(operations):
-        moments.append((operation.start + operation.widened[0], operation.index, place, False))
+    """Returns the operations with each time replaced by its rank among all events, so no two are equal."""
+    endpoints: list[tuple[int, int, int, bool]] = []
+    for position, operation in enumerate(operations):
+        endpoints.append((operation.start + operation.widened[0], operation.index, position, False))
         if operation.end is not None:
-            moments.append((operation.end - operation.widened[1], operation.completion or 0, place, True))
-    moments.sort()
+            endpoints.append(
+                (operation.end - operation.widened[1], operation.completion or 0, position, True)
+            )
+    endpoints.sort()
     starts = [0] * len(operations)
     ends: list[int | None] = [None] * len(operations)
-    for rank, (_, _, place, is_end) in enumerate(moments):
+    for rank, (_, _, position, is_end) in enumerate(endpoints):
         if is_end:
-            ends[place] = rank
+            ends[position] = rank
         else:
-            starts[place] = rank
+            starts[position] = rank
     return [
         msgspec.structs.replace(operation, start=start, end=end, widened=(0, 0))
         for operation, start, end in zip(operations, starts, ends, strict=True)
@@ -93,17 +96,17 @@ def in_order_of_lines(operations: Sequence[Operation]) -> list[Operation]:
 
 
 def links(operations: Sequence[Operation]) -> Mapping[int, int]:
-    """Where a process's order says more than times: the place of an operation -> of the one before it.
+    """Maps an operation's index to that of its process's previous operation, where times do not already order
+    them.
 
-    `operations` are so ordered that each process's come one after the other. What may never have happened
-    is before nothing.
+    Each process's operations must be in order. An operation that may never have happened precedes nothing.
     """
     last: dict[int | str, int] = {}
     result: dict[int, int] = {}
-    for place, operation in enumerate(operations):
+    for position, operation in enumerate(operations):
         before = last.get(operation.process)
         if before is not None and operations[before].end >= operation.start:  # type: ignore[operator]
-            result[place] = before
+            result[position] = before
         if operation.end is not None:
-            last[operation.process] = place
+            last[operation.process] = position
     return result

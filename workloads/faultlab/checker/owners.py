@@ -1,7 +1,7 @@
 """The model `owner-aware-mutex`: a lock that only the process that acquired it can release.
 
 After `info` a client continues as another process. So once an acquire or a holder's release has ended as
-`info`, any process may release that hold.
+`info`, any process may release that lock.
 """
 
 from collections.abc import Hashable, Sequence
@@ -26,7 +26,7 @@ class _Kind(NamedTuple):
 
 
 class OwnerAwareMutexModel(FencedMutexModel):
-    """One lock per key; free at first. The process identifies a hold, and values are ignored."""
+    """One lock per key; free at first. The process identifies the holder, and values are ignored."""
 
     name = "owner-aware-mutex"
 
@@ -40,29 +40,29 @@ class OwnerAwareMutexModel(FencedMutexModel):
         return StateSearch(calls, _FREE, _step, links(operations))
 
     def initial(self) -> Hashable:
-        """The lock starts free."""
+        """Returns the state of a free lock."""
         return _FREE
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """Each state is its own description."""
+        """Applies the operation to a state, which is a string that describes the lock."""
         return _step(state, _kind(operation))
 
     def show(self, state: Any) -> str:
-        """Free or held, and by whom."""
+        """Returns the state itself, which says whether the lock is free or held, and by whom."""
         return str(state)
 
 
 def foreign_release(operations: Sequence[Operation]) -> Operation | None:
-    """The first successful release by a process that had not acquired the lock."""
+    """Returns the first successful release by a process that had not acquired the lock, or None."""
     holders: set[tuple[str | None, int | str]] = set()
     for operation in operations:
-        hold = (operation.key, operation.process)
+        holder = (operation.key, operation.process)
         if operation.outcome == "ok" and operation.f == "acquire":
-            holders.add(hold)
+            holders.add(holder)
         elif operation.outcome == "ok" and operation.f == "release":
-            if hold not in holders:
+            if holder not in holders:
                 return operation
-            holders.remove(hold)
+            holders.remove(holder)
     return None
 
 

@@ -18,7 +18,7 @@ class KeySets:
         self.parent: dict[str | None, str | None] = {}
 
     def root(self, key: str | None) -> str | None:
-        """The representative of the key's set."""
+        """Returns the representative of the key's set."""
         parent = self.parent
         while parent[key] != key:
             parent[key] = parent[parent[key]]
@@ -26,8 +26,12 @@ class KeySets:
         return key
 
     def add(self, operations: Iterable[Operation], model: Model) -> dict[str | None, list[Operation]]:
-        """Returns the operations that matter, by their first key. Raises HistoryError as `Model.keys`."""
-        found: defaultdict[str | None, list[Operation]] = defaultdict(list)
+        """Joins the keys that each operation touches, and returns the operations that matter, by their first
+        key.
+
+        Raises HistoryError as `Model.keys` does.
+        """
+        by_first_key: defaultdict[str | None, list[Operation]] = defaultdict(list)
         keys_of, parent = model.keys, self.parent
         for operation in operations:
             keys = keys_of(operation)
@@ -40,13 +44,13 @@ class KeySets:
                     continue
                 for key in keys[1:]:
                     parent[self.root(key)] = self.root(keys[0])
-            found[keys[0]].append(operation)
-        for key in found:
+            by_first_key[keys[0]].append(operation)
+        for key in by_first_key:
             parent.setdefault(key, key)
-        return found
+        return by_first_key
 
     def sets(self) -> list[list[str | None]]:
-        """The keys of each set."""
+        """Returns the keys of each set."""
         members: dict[str | None, list[str | None]] = {}
         for key in self.parent:
             members.setdefault(self.root(key), []).append(key)
@@ -56,23 +60,27 @@ class KeySets:
 def partition(
     operations: Sequence[Operation], model: Model, keys: KeySets | None = None
 ) -> list[tuple[str, list[Operation]]]:
-    """The operations that matter, by the names of the keys they touch (several: with commas between).
+    """Splits the operations that matter into independent partitions, and returns (name, operations) for each.
 
-    Objects on different keys are independent, so a history has an order exactly if each part has one
-    (Herlihy and Wing, 1990). `fail` operations are left out (they certainly did not happen), and `info` ones
-    that only read (they change nothing, and nobody saw an answer). Parts come by name and their
-    operations by time, so that nothing depends on hash seeds or on the order of lines of equal times.
-    `keys` collects the keys that were touched.
+    A partition's name is its keys, joined by commas. Objects on different keys are independent, so a history
+    has an order exactly if each partition has one (Herlihy and Wing, 1990). `fail` operations are left out,
+    since they certainly did not happen, and so are `info` operations that only read, since they change
+    nothing and nobody saw their result.
+
+    Partitions are sorted by name and their operations by time, so that nothing depends on hash seeds or on
+    the order of lines with equal times. `keys` collects the keys that were touched.
     """
     keys = keys or KeySets()
     by_first_key = keys.add(operations, model)
-    parts = []
+    partitions: list[tuple[str, list[Operation]]] = []
     for members in keys.sets():
-        part = sorted(chain.from_iterable(by_first_key.get(key, ()) for key in members), key=_START)
-        if len({operation.start for operation in part}) < len(part):
-            part.sort(key=_with_ties_broken)
-        parts.append((", ".join(sorted("(no key)" if key is None else key for key in members)), part))
-    return sorted(parts, key=lambda named: named[0])
+        key_operations = sorted(chain.from_iterable(by_first_key.get(key, ()) for key in members), key=_START)
+        if len({operation.start for operation in key_operations}) < len(key_operations):
+            key_operations.sort(key=_with_ties_broken)
+        partitions.append(
+            (", ".join(sorted("(no key)" if key is None else key for key in members)), key_operations)
+        )
+    return sorted(partitions, key=lambda named: named[0])
 
 
 def _with_ties_broken(op: Operation) -> tuple[int | str, ...]:

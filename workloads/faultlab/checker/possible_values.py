@@ -1,9 +1,9 @@
-"""Traces a key's possible values through a window, up to the operation that none explains.
+"""Traces a key's possible values through a window, up to the operation that none of them explains.
 
-For people who are shown a history without an order. The search is Lowe's just-in-time linearization ("Testing
-for Linearizability", 2017, section 3), without anything that makes it fast: a configuration is a state and
-which of the open operations have led to it. An answer keeps those configurations from which its operation can
-have taken effect by then. The answer that keeps none is the one that proves the history wrong.
+The trace is for people who are shown a non-linearizable history. The search is Lowe's just-in-time
+linearization ("Testing for Linearizability", 2017, section 3), without its optimisations. A configuration is
+a state and the set of open operations that have led to it. Each response keeps the configurations in which
+its operation can have taken effect by then. The response that keeps none proves the history invalid.
 """
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
@@ -23,11 +23,11 @@ ANY: Final = "anything"
 _REGISTER: Final = frozenset({"read", "write", "cas"})
 
 _Configuration = tuple[Hashable, frozenset[int]]
-"""A state, and the places of the open operations that have taken effect."""
+"""A state, and the indexes of the open operations that have taken effect."""
 
 
 class Stretch(NamedTuple):
-    """From `start` to `end`, in the history's nanoseconds, it held one of `states`."""
+    """An interval, in the history's nanoseconds, during which the key held one of `states`."""
 
     start: int
     end: int
@@ -36,7 +36,9 @@ class Stretch(NamedTuple):
 
 
 class Course(NamedTuple):
-    """The stretches follow each other up to `at`, when `stuck` got an answer that no state allows."""
+    """Consecutive intervals up to the time `at`, when the operation `stuck` got a response that no state
+    allows.
+    """
 
     stretches: tuple[Stretch, ...]
     stuck: Operation
@@ -51,8 +53,8 @@ def course(model: Model, window: Sequence[Operation], *, from_start: bool) -> Co
     """Traces the possible values of an invalid window; None if it is too large or the trace finds no
     conflict.
 
-    `from_start`: as `CheckResult.window_from_start`. Where nothing is known of the beginning, only registers
-    have a course.
+    `from_start` is `CheckResult.window_from_start`. If the initial state is unknown, only registers can be
+    traced.
     """
     if not window or len(window) > MOST_OPERATIONS:
         return None
@@ -64,8 +66,7 @@ def course(model: Model, window: Sequence[Operation], *, from_start: bool) -> Co
     # Whatever was open at the beginning may have taken effect before it.
     first = min((operation.end for operation in window if operation.end is not None), default=0)
     open_then = [
-        msgspec.structs.replace(one, end=None) if one.is_write and one.start <= first else one
-        for one in window
+        msgspec.structs.replace(op, end=None) if op.is_write and op.start <= first else op for op in window
     ]
     return _follow(model, open_then, states) or _follow(model, window, states)
 
@@ -83,10 +84,10 @@ def _needed(window: Iterable[Operation]) -> Iterable[Any]:
 
 
 def _follow(model: Model, window: Sequence[Operation], states: Iterable[Hashable]) -> Course | None:
-    after_others = links(window)
-    moments = sorted(
-        [(one.start, 0, place) for place, one in enumerate(window)]
-        + [(one.end, 1, place) for place, one in enumerate(window) if one.end is not None]
+    predecessors = links(window)
+    endpoints = sorted(
+        [(op.start, 0, index) for index, op in enumerate(window)]
+        + [(op.end, 1, index) for index, op in enumerate(window) if op.end is not None]
     )
     known: set[_Configuration] = {(state, frozenset()) for state in states}
     reached = known
@@ -94,28 +95,28 @@ def _follow(model: Model, window: Sequence[Operation], states: Iterable[Hashable
     answered: set[int] = set()
     stretches: list[Stretch] = []
     explored = 0
-    for number, (at, is_answer, place) in enumerate(moments):
-        if is_answer:
-            kept = {(state, done - {place}) for state, done in reached if place in done}
-            open_now.discard(place)
-            answered.add(place)
+    for number, (time_ns, is_response, index) in enumerate(endpoints):
+        if is_response:
+            kept = {(state, done - {index}) for state, done in reached if index in done}
+            open_now.discard(index)
+            answered.add(index)
             if not kept:
-                return Course(tuple(stretches), window[place], at)
+                return Course(tuple(stretches), window[index], time_ns)
             known = kept
         else:
-            open_now.add(place)
+            open_now.add(index)
         try:
-            reached = _reach(model, window, known, open_now, answered, after_others, explored)
+            reached = _reach(model, window, known, open_now, answered, predecessors, explored)
         except _TooMany:
             return None
         explored += len(reached)
-        until = moments[number + 1][0] if number + 1 < len(moments) else at
-        if until > at:
-            shown = tuple(sorted({model.show(state) for state, _ in reached}))
-            if stretches and stretches[-1].states == shown:
+        until = endpoints[number + 1][0] if number + 1 < len(endpoints) else time_ns
+        if until > time_ns:
+            labels = tuple(sorted({model.show(state) for state, _ in reached}))
+            if stretches and stretches[-1].states == labels:
                 stretches[-1] = stretches[-1]._replace(end=until)
             else:
-                stretches.append(Stretch(at, until, shown))
+                stretches.append(Stretch(time_ns, until, labels))
     return None
 
 
@@ -133,17 +134,17 @@ def _reach(
     left = list(reached)
     while left:
         state, done = left.pop()
-        for place in open_now:
-            before = after_others.get(place)
-            if place in done or not (before is None or before in done or before in answered):
+        for index in open_now:
+            before = after_others.get(index)
+            if index in done or not (before is None or before in done or before in answered):
                 continue
-            after = model.step(state, window[place])
+            after = model.step(state, window[index])
             if after is None:
                 continue
-            found = (after, done | {place})
-            if found not in reached:
-                reached.add(found)
-                left.append(found)
+            configuration = (after, done | {index})
+            if configuration not in reached:
+                reached.add(configuration)
+                left.append(configuration)
                 if len(reached) + explored > MOST_CONFIGURATIONS:
                     raise _TooMany
     return reached

@@ -11,7 +11,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from functools import partial
-from itertools import groupby, pairwise
+from itertools import chain, groupby, pairwise
 from math import inf
 from operator import attrgetter
 from typing import NamedTuple
@@ -58,25 +58,29 @@ class Pruned(Groups):
         self._owner = groups  # It keeps the file open.
         if groups not in _cache:
             large = [
-                each for each, size in groups.sizes.most_common() if size > LARGE and not groups.uncertain
+                number for number, size in groups.sizes.most_common() if size > LARGE and not groups.uncertain
             ]
-            found = {}
-            for bucket, own in parallel_map(partial(_omitted, groups), large, min(cores, _MOST_WORKERS)):
-                found[bucket] = own
+            found: dict[int, list[Omitted]] = {}
+            for bucket, segments in parallel_map(partial(_omitted, groups), large, min(cores, _MOST_WORKERS)):
+                found[bucket] = segments
                 report_progress(f"checking long keys in segments: {len(found)} of {len(large)} keys")
             _cache[groups] = found
         self._by_bucket = _cache[groups]
-        self.omitted = [each for own in self._by_bucket.values() for each in own]
+        self.omitted = list(chain.from_iterable(self._by_bucket.values()))
         self.sizes = groups.sizes.copy()
-        for each in self.omitted:
-            self.sizes[groups.bucket_of[each.key]] -= each.operations
+        for segment in self.omitted:
+            self.sizes[groups.bucket_of[segment.key]] -= segment.operations
 
     def stream(self, bucket: int) -> Iterator[Operation]:
-        """The bucket's operations that were not left out."""
+        """Yields the bucket's operations that were not left out."""
         operations, omitted = super().stream(bucket), self._by_bucket.get(bucket)
         if not omitted:
             return operations
-        key, bounds = omitted[0].key, [index for each in omitted for index in (each.after, each.last)]
+        key = omitted[0].key
+        bounds: list[int] = []
+        for segment in omitted:
+            bounds += (segment.after, segment.last)
+        # An index lies in an omitted segment if an odd number of bounds is below it.
         return (op for op in operations if not bisect_left(bounds, op.index) % 2 or op.key != key)
 
 
@@ -85,14 +89,14 @@ class _CannotCut(Exception):
 
 
 def _omitted(groups: Groups, bucket: int) -> list[Omitted]:
-    """The segments of the bucket's largest key that can be left out."""
-    keys = [key for key, own in groups.bucket_of.items() if own == bucket]
+    """Returns the segments of the bucket's largest key that can be left out."""
+    keys = [key for key, key_bucket in groups.bucket_of.items() if key_bucket == bucket]
     key = keys[0] if len(keys) == 1 else Counter(op.key for op in groups.stream(bucket)).most_common(1)[0][0]
     chunks = Buckets()
     with showing_progress(lambda _: None):
         for batch in batches(op for op in groups.stream(bucket) if op.key == key):
-            for chunk, own in groupby(batch, lambda op: op.index // SEGMENT_EVENTS):
-                chunks.append(chunk, list(own))
+            for chunk, chunk_operations in groupby(batch, lambda op: op.index // SEGMENT_EVENTS):
+                chunks.append(chunk, list(chunk_operations))
     proven: dict[int, Omitted] = {}
     needed: set[Hashable] = set()
     try:
@@ -112,21 +116,21 @@ def _omitted(groups: Groups, bucket: int) -> list[Omitted]:
             if number in proven and not writes.isdisjoint(wanted):
                 del proven[number]
                 needed |= needs
-    return [each for number, each in proven.items() if 0 < number < last - 1]
+    return [summary for number, summary in proven.items() if 0 < number < last - 1]
 
 
 def _segments(chunks: Buckets) -> Iterator[list[Operation]]:
-    """Every segment but the first starts with a cut."""
+    """Yields one key's operations in segments, of which all but the first start with a cut."""
     rest: list[Operation] = []
     for chunk in sorted(chunks.sizes):
         rest += chunks.load(chunk)
         cut, busy_until = 0, -inf
-        for place, (op, following) in enumerate(pairwise(rest)):
+        for position, (op, following) in enumerate(pairwise(rest)):
             if following.start < op.start:
                 raise _CannotCut
             if op.outcome == "ok" and op.end is not None:
                 if op.f == "write" and busy_until < op.start and op.end < following.start:
-                    cut = place
+                    cut = position
                 busy_until = max(busy_until, op.end)
         if cut:
             yield rest[:cut]
@@ -139,16 +143,21 @@ def _segments(chunks: Buckets) -> Iterator[list[Operation]]:
 def _has_order(segment: Sequence[Operation]) -> bool:
     if any(operation.model for operation in segment):
         raise _CannotCut
-    [(_, part)] = partition(segment, _REGISTER)
+    [(_, key_operations)] = partition(segment, _REGISTER)
     return register_has_order(
-        sorted(in_order_of_lines(part), key=attrgetter("start")) if is_open(part) else part
+        sorted(in_order_of_lines(key_operations), key=attrgetter("start"))
+        if is_open(key_operations)
+        else key_operations
     )
 
 
 def _values(segment: Sequence[Operation]) -> tuple[set[Hashable], set[Hashable]]:
-    """The values needed, and those written; failed writes count, since they may explain a violation."""
-    [(_, part)] = partition(segment, _REGISTER)
-    needs = {access[2] for access in accesses_of(part) or ()} - {NO_VALUE}
+    """Returns the values that a segment needs and those that it writes.
+
+    Failed writes count: they may explain a violation.
+    """
+    [(_, key_operations)] = partition(segment, _REGISTER)
+    needs = {access[2] for access in accesses_of(key_operations) or ()} - {NO_VALUE}
     return needs, {access[3] for access in accesses_of(segment) or ()}
 
 

@@ -10,10 +10,20 @@ Verdict = Literal["valid", "invalid", "unknown"]
 
 
 class CheckResult(msgspec.Struct, frozen=True, rename="camel"):
-    """`valid`: every key's operations have an order. `invalid`: this key's have none. `unknown`: undecided.
+    """The result of `check`: `valid` if every key's operations have an order, `invalid` if those of `key`
+    have none.
 
-    `unknown` comes from running out of time or memory, or from times too coarse to say who came first;
-    `message` says which, and for which key.
+    `unknown` means that time or memory ran out, or that the times are too coarse to say which process came
+    first. `message` says which, and for which key.
+
+        from pathlib import Path
+        from faultlab.checker import check
+        from faultlab.history import read_events
+
+        outcome = check(read_events(Path("history.ndjson")), "register")
+        print(outcome.result, outcome.message)
+        for operation in outcome.window:
+            print(operation.describe())
     """
 
     result: Verdict
@@ -24,10 +34,10 @@ class CheckResult(msgspec.Struct, frozen=True, rename="camel"):
     elapsed_ms: float
     message: str
     key: str | None = None
-    """On invalid: the key, or the keys joined by operations on several, with commas between."""
+    """On invalid: the key. Keys that operations use together are joined by commas."""
     window: tuple[Operation, ...] = ()
     """On invalid: operations that have no order among themselves; leaving any out may give them one."""
     window_from_start: bool = True
-    """Whether the window has no order from the initial state only (true), or from no state at all."""
+    """True if the window has no order from the initial state; False if it has none from any state at all."""
     order: tuple[int, ...] = ()
     """On invalid: the longest order of the window's operations that was found, as their `index`es."""

@@ -14,7 +14,7 @@ from faultlab.history.operations import Operation
 
 _FIRST_BUDGET = 50_000
 _LARGEST_BUDGET = 400_000
-"""Memory is checked between turns, so a turn is short enough to exceed the limit by little."""
+"""Memory is checked between rounds, so a round is short enough to exceed the limit only a little."""
 _FIRST_PASS = 4
 """Configurations per operation for the first pass: enough for a search that rarely backtracks."""
 _OVERLAP_BYTES = 16
@@ -40,9 +40,9 @@ class Finding(NamedTuple):
 
 @dataclass
 class _Task:
-    """One partition; its search is made when its turn comes.
+    """The search of one partition, which is created when the partition is first reached.
 
-    Where times are too coarse to say who came first, the order of lines is tried, then what is certain.
+    If times are too coarse to say who came first, line order is tried first, and then the certain order.
     """
 
     place: int
@@ -62,8 +62,11 @@ def search_parts(
     memory_bytes: int,
     rounds: int | None = None,
 ) -> Finding:
-    """Stops at the first invalid partition, at a limit, or as `unfinished` after so many rounds."""
-    tasks = [_Task(place, name, part) for place, (name, part) in enumerate(parts)]
+    """Searches each (name, operations) partition for an order, in rounds of growing budgets.
+
+    It stops at the first invalid partition, at a limit, or as `unfinished` after `rounds` rounds.
+    """
+    tasks = [_Task(index, name, operations) for index, (name, operations) in enumerate(parts)]
     budget, done = _FIRST_BUDGET, 0
     coarse: list[str] = []
     while tasks:
@@ -74,15 +77,15 @@ def search_parts(
         for task in tasks:
             if time.monotonic() > deadline:
                 return Finding("out of time", task.name, task.doubtful)
-            found = _turn(model, task, budget, deadline, memory_bytes)
-            if found is True:
+            verdict = _turn(model, task, budget, deadline, memory_bytes)
+            if verdict is True:
                 task.search = None
                 coarse += [task.name] if task.doubtful else []
                 continue
             assert task.search is not None
-            if found is not None:
+            if verdict is not None:
                 return Finding(
-                    "invalid", task.name, task.doubtful, found or None, task.search.furthest, task.place
+                    "invalid", task.name, task.doubtful, verdict or None, task.search.furthest, task.place
                 )
             undecided.append(task)
             used_bytes += task.search.memory_bytes
@@ -95,7 +98,7 @@ def search_parts(
 def _turn(
     model: Model, task: _Task, budget: int, deadline: float, memory_limit: int
 ) -> bool | Operation | None:
-    """Runs one turn of the search; returns the result of `Search.run`, or a phantom read.
+    """Continues a partition's search for one round. Returns the result of `Search.run`, or a phantom read.
 
     The scan for phantom reads runs only if a quick first pass finds no order, so valid histories skip it.
     """
@@ -107,20 +110,20 @@ def _turn(
         ):
             return True
         task.search = model.search(strict)
-        found = task.search.run(_FIRST_PASS * len(task.part), deadline)
-        if found:
+        verdict = task.search.run(_FIRST_PASS * len(task.part), deadline)
+        if verdict:
             return True
         phantom_read = model.phantom_read(task.part)
         if phantom_read is not None:
             return phantom_read
     else:
-        found = None
-    if found is None:
-        found = task.search.run(budget, deadline)
-    if found is False and task.by_lines:
+        verdict = None
+    if verdict is None:
+        verdict = task.search.run(budget, deadline)
+    if verdict is False and task.by_lines:
         task.by_lines, task.doubtful = False, True
         if _OVERLAP_BYTES * overlaps(task.part) > memory_limit:
             return True
         task.search = model.search(task.part)
-        found = task.search.run(budget, deadline)
-    return found
+        verdict = task.search.run(budget, deadline)
+    return verdict

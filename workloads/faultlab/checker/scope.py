@@ -19,12 +19,12 @@ from faultlab.history.operations import Operation
 
 
 class Searched(NamedTuple):
-    """A finding, with what is needed to describe it."""
+    """The outcome of searching a whole history, with what is needed to describe it."""
 
     finding: Finding
     keys: int
     release: Operation | None = None
-    """See `foreign_release`."""
+    """A release by a process that had not acquired the lock; see `find_foreign_release`."""
     operations: Sequence[Operation] = ()
     """At least the operations on an invalid partition's keys, failed ones included."""
 
@@ -36,20 +36,25 @@ class _KeysAreJoined(Exception):
 def search_in_memory(
     model: Model, operations: Sequence[Operation], deadline: float, memory_bytes: int
 ) -> Searched:
-    """`operations` are in the order of their invocations. Raises HistoryError."""
+    """Searches a history whose operations are in the order of their invocations. Raises HistoryError."""
     operations = certain_times(with_keys(operations))
-    parts = partition(operations, model)
-    finding = search_parts(model, parts, deadline, memory_bytes)
-    return Searched(finding, len(parts), _release(model, operations), operations)
+    partitions = partition(operations, model)
+    finding = search_parts(model, partitions, deadline, memory_bytes)
+    return Searched(finding, len(partitions), _release(model, operations), operations)
 
 
 def search_on_disk(model: Model, groups: Groups, deadline: float, memory_bytes: int, cores: int) -> Searched:
-    """Gives the answers of `search_in_memory` for operations grouped by key. Raises HistoryError, OSError."""
+    """Like `search_in_memory`, for operations that are grouped by key on disk.
+
+    Raises HistoryError and OSError.
+    """
     if has_tuples(groups):
         groups = Groups(split_tuples(groups))
     if groups.uncertain:
         processes = Groups(groups, by=attrgetter("process"))
-        groups = Groups(chain.from_iterable(certain_times(processes.load(each)) for each in processes.sizes))
+        groups = Groups(
+            chain.from_iterable(certain_times(processes.load(bucket)) for bucket in processes.sizes)
+        )
     if None not in groups.bucket_of:
         view = Pruned(groups, cores) if model.name in ("cas-register", "mixed") else groups
         try:
@@ -67,28 +72,32 @@ def search_on_disk(model: Model, groups: Groups, deadline: float, memory_bytes: 
 def _search_buckets(
     model: Model, groups: Groups, deadline: float, memory_bytes: int, cores: int, *, joined: bool
 ) -> Searched:
-    """Unfinished buckets start again with eight times as many rounds, so no search is kept meanwhile."""
+    """Searches the buckets in parallel. `joined` says that keys which are used together are in the same
+    bucket.
+
+    Unfinished buckets start again with eight times as many rounds, so no search has to be kept meanwhile.
+    """
 
     def search(rounds: int, limit: int, operations: list[Operation]) -> Searched | HistoryError:
         keys = KeySets()
         try:
-            parts = partition(operations, model, keys)
+            partitions = partition(operations, model, keys)
             if not joined and not keys.parent.keys() <= {operation.key for operation in operations}:
                 raise _KeysAreJoined
-            finding = search_parts(model, parts, deadline, limit, rounds)
+            finding = search_parts(model, partitions, deadline, limit, rounds)
         except HistoryError as error:
             return error
-        return Searched(finding, len(parts), _release(model, operations))
+        return Searched(finding, len(partitions), _release(model, operations))
 
     results: dict[int, Searched] = {}
     buckets, rounds, workers = list(groups.sizes), 1, groups.workers(cores)
     while buckets and not _with_kind(results, "invalid"):
-        found = groups.map(
+        outcomes = groups.map(
             partial(search, rounds, memory_bytes // workers), buckets, workers, "checking keys"
         )
-        if errors := [each for each in found.values() if isinstance(each, HistoryError)]:
+        if errors := [outcome for outcome in outcomes.values() if isinstance(outcome, HistoryError)]:
             raise min(errors, key=lambda error: error.event or 0)
-        results |= {bucket: each for bucket, each in found.items() if isinstance(each, Searched)}
+        results |= {bucket: outcome for bucket, outcome in outcomes.items() if isinstance(outcome, Searched)}
         buckets, rounds = _with_kind(results, "unfinished"), 8 * rounds
         if not buckets and workers > 1:
             # With all of the memory, so that the answer does not depend on the number of cores.
@@ -97,22 +106,22 @@ def _search_buckets(
 
 
 def _combined(groups: Groups, results: dict[int, Searched]) -> Searched:
-    keys = sum(each.keys for each in results.values())
+    keys = sum(result.keys for result in results.values())
     for kind in ("invalid", "out of memory", "out of time"):
         if buckets := _with_kind(results, kind):
             first = min(buckets, key=lambda bucket: results[bucket].finding.name)
             return Searched(
                 results[first].finding, keys, None, groups.load(first) if kind == "invalid" else ()
             )
-    coarse = tuple(sorted(name for each in results.values() for name in each.finding.coarse))
-    releases = [each.release for each in results.values() if each.release is not None]
+    coarse = tuple(sorted(chain.from_iterable(result.finding.coarse for result in results.values())))
+    releases = [result.release for result in results.values() if result.release is not None]
     return Searched(
         Finding("ordered", coarse=coarse), keys, min(releases, key=attrgetter("index"), default=None)
     )
 
 
 def _with_kind(results: dict[int, Searched], kind: str) -> list[int]:
-    return [bucket for bucket, each in results.items() if each.finding.kind == kind]
+    return [bucket for bucket, result in results.items() if result.finding.kind == kind]
 
 
 def _release(model: Model, operations: Sequence[Operation]) -> Operation | None:

@@ -10,7 +10,9 @@ _canonical = msgspec.json.Encoder(order="deterministic")
 
 
 def freeze(value: Any) -> Hashable:
-    """A hashable stand-in, equal exactly where the JSON values are: 1 is 1.0, but not true and not "1"."""
+    """Returns a hashable form that is equal exactly if the JSON values are: 1 equals 1.0, but not true or
+    "1".
+    """
     if value is None or type(value) is int or isinstance(value, str):
         return value
     if isinstance(value, bool):
@@ -23,7 +25,7 @@ def freeze(value: Any) -> Hashable:
 
 
 def same(one: Any, other: Any) -> bool:
-    """Whether two values freeze to the same; fast for the common types."""
+    """Returns whether two values are equal as `freeze` defines it. It is fast for the common types."""
     kind = type(one)
     if kind is type(other):
         if kind is str or kind is int:
@@ -47,13 +49,13 @@ def thaw(frozen: Any) -> Any:
 
 
 class Values:
-    """Numbers frozen values in order of appearance, null first: 1, 2, ... (0 is for the search)."""
+    """Numbers values from 1 in order of appearance, null first. The search reserves 0 for itself."""
 
     def __init__(self) -> None:
         self._numbers: dict[Hashable, int] = {None: 1}
 
     def number(self, value: Any) -> int:
-        """The value's number; a new one where it is seen for the first time."""
+        """Returns the value's number, and assigns a new one if the value is seen for the first time."""
         return self._numbers.setdefault(freeze(value), len(self._numbers) + 1)
 
     def __len__(self) -> int:

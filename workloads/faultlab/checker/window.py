@@ -1,20 +1,21 @@
 """Shrinks an invalid history to a few operations that are still invalid.
 
-Every cut below is fair: it turns no history that has an order into one that has none, so a window that
-has none convicts the whole. In this order:
+Every cut below is sound: it never turns a history that has an order into one that has none. So a window
+without an order proves the whole history invalid. The cuts are made in this order:
 
-1. *The end.* Operations after some return are left out; those then still open become info. An
-   order of the whole, up to that return's place, is one of the prefix. The shortest prefix without an order
-   is taken.
-2. *Leaving out.* Reads may be left out, and writes whose value nobody left needs (`Model.dependencies`).
-   All but the last few to return are tried first, then halves, quarters, ... and single operations, until
-   none can go.
-3. *The beginning.* Where that leaves many: operations that returned before some moment are left out, with
-   whatever state they led to as the start: none at all may do. Operations open at that moment may have taken
-   effect before it, so their updates become info and their reads go. Then again 2.
+1. *The end.* Operations after some return are left out, and those still open then become info. An order of
+   the whole history, up to that return, is an order of the prefix. The shortest prefix without an order is
+   taken.
+2. *Leaving out.* Reads may be left out, and so may writes whose value no remaining operation needs
+   (`Model.dependencies`). All but the last few to return are tried first, then halves, quarters and so on
+   down to single operations, until none can go.
+3. *The beginning.* If many operations are left, those that returned before some time are left out, and the
+   start state becomes arbitrary: the rest must have no order from any state. Operations open at that time may
+   have taken effect before it, so their updates become info and their reads are dropped. Then step 2 is
+   repeated.
 
-Where the first step takes too long, short stretches of the history are tried one after another, cut at
-both ends as in 1 and 3.
+If the first step takes too long, short stretches of the history are tried one after another, cut at both ends
+as in steps 1 and 3.
 """
 
 import time
@@ -35,11 +36,11 @@ _LONG_STRETCH = 4_096
 
 
 def until(model: Model, part: Sequence[Operation], moment: int) -> list[Operation]:
-    """Keeps operations invoked up to `moment`; those still open become info, or are dropped if read-only.
+    """Keeps operations invoked up to `time_ns`; those still open become info, or are dropped if read-only.
 
-    Fair: an order of the whole, up to that moment, is one of this.
+    This is sound: an order of the whole history, up to that time, is an order of the result.
     """
-    result = []
+    result: list[Operation] = []
     for operation in part:
         if operation.end is not None and operation.end <= moment:
             result.append(operation)
@@ -49,12 +50,12 @@ def until(model: Model, part: Sequence[Operation], moment: int) -> list[Operatio
 
 
 def since(model: Model, part: Sequence[Operation], moment: int) -> list[Operation]:
-    """Keeps operations returning after `moment`; those open then become info, or are dropped if read-only.
+    """Keeps operations returning after `time_ns`; those open then become info, or are dropped if read-only.
 
-    Fair where any state may be the first: an order of the whole, from the last that had returned on, is one
-    of this, with those left out that took effect before.
+    This is sound if the start state may be anything: an order of the whole history, from the last operation
+    that had returned on, is an order of the result without the operations that took effect before.
     """
-    result = []
+    result: list[Operation] = []
     for operation in part:
         if operation.end is None or operation.start > moment:
             result.append(operation)
@@ -64,6 +65,9 @@ def since(model: Model, part: Sequence[Operation], moment: int) -> list[Operatio
 
 
 def _open_ended(model: Model, operation: Operation) -> list[Operation]:
+    """Returns the operation with an unknown outcome, in a list; the list is empty if the operation only
+    reads.
+    """
     if model.reads_only(operation):
         return []
     return [msgspec.structs.replace(operation, outcome="info", end=None, result=None)]
@@ -74,15 +78,16 @@ class Window(NamedTuple):
 
     operations: list[Operation]
     from_start: bool
-    """False: there is no order from any state."""
+    """True if there is no order from the initial state; False if there is none from any state."""
     minimal: bool
-    """Whether leaving out any more (fairly) was found to give an order; False when time ran out."""
+    """Whether every further sound cut was found to give an order; False if time ran out."""
 
 
 def find_window(model: Model, part: Sequence[Operation], furthest: int, deadline: float) -> Window:
-    """A window of `part`, which has no order; `furthest` returns are known to have one.
+    """Shrinks a partition that has no order to a small window. Its first `furthest` returns are known to have
+    one.
 
-    Out of time gives a larger window, never a wrong one: each was found to have no order.
+    Running out of time gives a larger window, never a wrong one: each window was found to have no order.
     """
     shrink = _Shrink(model, deadline)
     if len(part) > _LONG and (wide := shrink.sweep(list(part), furthest, (_LONG_STRETCH,))):
@@ -113,7 +118,9 @@ class _Shrink:
         self._deadline = deadline
 
     def _has_order(self, operations: Sequence[Operation]) -> bool | None:
-        """Whether they have one from the initial state; None: it would take too long to say."""
+        """Returns whether the operations have an order from the initial state; None if that takes too long to
+        decide.
+        """
         return self._model.search(operations).run(_CHECK_BUDGET, self._deadline)
 
     def _has_none(self, operations: Sequence[Operation], *, from_start: bool = True) -> bool:
@@ -126,14 +133,16 @@ class _Shrink:
         )
 
     def cut_end(self, part: list[Operation], furthest: int) -> tuple[list[Operation], bool]:
-        """The shortest prefix without an order; (a longer one, False) where that is not quickly found."""
+        """Returns the shortest prefix without an order and True, or a longer one and False if that takes too
+        long.
+        """
         ends = sorted(operation.end for operation in part if operation.end is not None)
         low, high = furthest, len(ends)
         best = part
         middle = low + 1
         now = time.monotonic()
-        quickly = now + (self._deadline - now) / 3
-        while low + 1 < high and time.monotonic() < quickly:
+        give_up_at = now + (self._deadline - now) / 3
+        while low + 1 < high and time.monotonic() < give_up_at:
             prefix = until(self._model, part, ends[middle - 1])
             found = self._has_order(prefix)
             if found is None:
@@ -148,7 +157,9 @@ class _Shrink:
     def sweep(
         self, part: list[Operation], furthest: int, sizes: Sequence[int] = _STRETCHES
     ) -> list[Operation] | None:
-        """A short stretch of the history that no state leads through, anywhere after `furthest` returns."""
+        """Returns a short stretch, after the first `furthest` returns, that has no order from any state; or
+        None.
+        """
         if self._model.searches_from_any(()) is None:
             return None
         ends = sorted(operation.end for operation in part if operation.end is not None)
@@ -163,7 +174,7 @@ class _Shrink:
         return None
 
     def cut_beginning(self, prefix: list[Operation]) -> list[Operation] | None:
-        """The latest beginning from which no state leads on; None where none was found."""
+        """Returns the shortest suffix found that has no order from any state, or None."""
         if self._model.searches_from_any(()) is None:
             return None
         ends = sorted(operation.end for operation in prefix if operation.end is not None)
@@ -180,20 +191,21 @@ class _Shrink:
         return best
 
     def _last_ones(self, operations: list[Operation], *, from_start: bool, until_s: float) -> list[Operation]:
-        """The last 1, 2, 4, ... to return with what must stay for them, as soon as they have no order.
+        """Tries the last 1, 2, 4, ... operations to return, with their dependencies, and returns the first
+        without an order.
 
-        The last to return is always an offending one; and operations that only stay because of each other
-        would not be found one by one.
+        The last operation to return is always an offending one. Operations that stay only because of each
+        other would not be found one by one.
         """
         by_end = sorted(
-            (place for place in range(len(operations)) if operations[place].end is not None),
-            key=lambda place: -(operations[place].end or 0),
+            (index for index in range(len(operations)) if operations[index].end is not None),
+            key=lambda index: -(operations[index].end or 0),
         )
         count = 1
         while count < len(by_end) and time.monotonic() < until_s:
             kept = set(by_end[:count])
             kept |= self._model.dependencies(operations, kept)
-            trial = [operations[place] for place in sorted(kept)]
+            trial = [operations[index] for index in sorted(kept)]
             if len(trial) < len(operations) and self._has_none(trial, from_start=from_start):
                 return trial
             count *= 2
@@ -213,7 +225,7 @@ class _Shrink:
                     return kept, False
                 left = set(range(len(kept))) - set(range(position, position + chunk))
                 left |= self._model.dependencies(kept, left)
-                trial = [kept[place] for place in sorted(left)]
+                trial = [kept[index] for index in sorted(left)]
                 if len(trial) < len(kept) and self._has_none(trial, from_start=from_start):
                     kept, changed = trial, True
                 else:

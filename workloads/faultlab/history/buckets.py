@@ -30,11 +30,11 @@ WORKERS_BYTES = 700 << 20
 """The memory for all workers together. Large buckets get fewer workers."""
 _WORKER_BYTES = 30 << 20
 _OPERATION_BYTES = 1_400
-"""An operation in memory, with its share of a search."""
+"""The memory that one operation takes, including its share of a search."""
 
 
 def batches(operations: Iterable[Operation]) -> Iterator[list[Operation]]:
-    """Splits a stream into lists of BATCH operations, and reports progress."""
+    """Splits a stream into lists of `BATCH_SIZE` operations, and reports progress."""
     stream, count = iter(operations), 0
     while batch := list(islice(stream, BATCH)):
         yield batch
@@ -43,7 +43,10 @@ def batches(operations: Iterable[Operation]) -> Iterator[list[Operation]]:
 
 
 class Buckets:
-    """Append-only. Forked processes may read it at the same time."""
+    """An append-only temporary file of operations in numbered buckets.
+
+    Forked processes may read it at once.
+    """
 
     def __init__(self) -> None:
         self.sizes: Counter[int] = Counter()
@@ -52,7 +55,10 @@ class Buckets:
         self._extents: dict[int, list[Extent]] = {}
 
     def append(self, bucket: int, operations: Sequence[Operation]) -> Extent:
-        """Raises OSError if the disk is full."""
+        """Adds the operations to a bucket, and returns where they were written.
+
+        Raises OSError if the disk is full.
+        """
         data = marshal.dumps(list(map(astuple, operations)))
         extent = self._file.seek(0, os.SEEK_END), len(data)
         self._extents.setdefault(bucket, []).append(extent)
@@ -66,15 +72,15 @@ class Buckets:
         return extent
 
     def load(self, bucket: int) -> list[Operation]:
-        """The bucket's operations in the order of their invocations."""
+        """Returns the bucket's operations in the order of their invocations."""
         return sorted(self.stream(bucket), key=attrgetter("index"))
 
     def stream(self, bucket: int) -> Iterator[Operation]:
-        """The bucket's operations in the order in which they were added, without loading all of them."""
+        """Yields the bucket's operations in the order in which they were added, without loading them all."""
         return self.read(self._extents[bucket])
 
     def read(self, extents: Iterable[Extent]) -> Iterator[Operation]:
-        """The operations in these blocks, whatever their buckets."""
+        """Yields the operations in these blocks of the file, whatever their buckets."""
         return chain.from_iterable(starmap(self._read, extents))
 
     def __iter__(self) -> Iterator[Operation]:
@@ -104,7 +110,10 @@ class Groups(Buckets):
             self.add(batch)
 
     def add(self, batch: Sequence[Operation]) -> list[Extent]:
-        """Returns where the batch was written. Raises OSError if the disk is full."""
+        """Adds each operation to its group's bucket, and returns where the batch was written.
+
+        Raises OSError if the disk is full.
+        """
         split: defaultdict[int, list[Operation]] = defaultdict(list)
         bucket_of = self.bucket_of
         for group, operation in zip(map(self._by, batch), batch, strict=True):
@@ -115,7 +124,7 @@ class Groups(Buckets):
         return [self.append(bucket, operations) for bucket, operations in split.items()]
 
     def workers(self, cores: int) -> int:
-        """How many of the largest buckets fit in memory at once; between 1 and `cores`."""
+        """Returns how many of the largest buckets fit in memory at once; between 1 and `cores`."""
         needs = [_WORKER_BYTES + _OPERATION_BYTES * size for _, size in self.sizes.most_common(cores)]
         while sum(needs) > WORKERS_BYTES:
             needs.pop()
@@ -124,11 +133,14 @@ class Groups(Buckets):
     def map(
         self, function: Callable[[list[Operation]], T], buckets: Iterable[int], cores: int, label: str
     ) -> dict[int, T]:
-        """Applies `function` to the buckets, largest first. `label` names the work in progress messages."""
+        """Applies `function` to the buckets in parallel, largest first, and returns the results by bucket.
+
+        `label` names the work in progress messages.
+        """
         order = sorted(buckets, key=lambda bucket: -self.sizes[bucket])
         total, done, results = sum(self.sizes[bucket] for bucket in order), 0, {}
         for bucket, result in parallel_map(
-            lambda each: function(self.load(each)), order, self.workers(cores)
+            lambda number: function(self.load(number)), order, self.workers(cores)
         ):
             results[bucket] = result
             done += self.sizes[bucket]

@@ -1,7 +1,8 @@
-"""Reads EDN, in which Jepsen and Maelstrom write: as much of it as histories use.
+"""Parses the subset of EDN that the histories of Jepsen and Maelstrom use.
 
-Keywords and symbols become their names, nil None, vectors, lists and sets lists, and the keys of maps text.
-A tagged element (`#jepsen.history.Op{...}`) is its element. (https://github.com/edn-format/edn)
+Keywords and symbols become strings, and nil becomes None. Vectors, lists and sets become lists, and the keys
+of maps become strings. The tag of a tagged element (`#jepsen.history.Op{...}`) is dropped. The format is
+defined at https://github.com/edn-format/edn.
 """
 
 import json
@@ -37,8 +38,11 @@ class EdnError(ValueError):
 
 
 def parse(text: str, position: int = 0, string: Callable[[str], str] = str) -> tuple[Any, int]:
-    """The element that begins there, and where it ends. Raises EdnError, and like `json` RecursionError for
-    deep nesting and ValueError for a number that is too large. `string` makes each string."""
+    """Returns the element that begins at `position`, and the position after it.
+
+    `string` is applied to each quoted string. Raises EdnError for invalid text and, like `json`,
+    RecursionError for deep nesting and ValueError for a number that is too large.
+    """
     items: list[Any] = []
     outer: list[tuple[str, list[Any]]] = []
     scan, atoms = _TOKEN.match, _ATOMS
@@ -61,9 +65,9 @@ def parse(text: str, position: int = 0, string: Callable[[str], str] = str) -> t
                     raise EdnError(f"found {token} without a matching opening bracket", position - 1)
                 if items and items[-1] is _DISCARDED:
                     raise EdnError("#_ is not followed by an element", position - 1)
-                opening, around = outer.pop()
+                opening, outer_items = outer.pop()
                 value = _map(items, position) if opening == "{" else items
-                items = around
+                items = outer_items
             elif first == '"':
                 value = string(_string(token, position))
             elif first == "#":

@@ -2,7 +2,7 @@
 
 The format is Jepsen's operation: `{"process": 3, "type": "invoke", "f": "read", "key": "k1",
 "value": null, "time": 123456789}`. A process has at most one open operation; after `info` it
-never appears again. `fail` means that it certainly did not happen, `info` that nobody knows.
+never appears again. `fail` means that it certainly did not happen, `info` that the outcome is unknown.
 """
 
 from collections.abc import Iterable
@@ -15,19 +15,24 @@ EventType = Literal["invoke", "ok", "fail", "info"]
 
 
 class HistoryError(ValueError):
-    """A history that cannot be read or judged: names the place and what was expected."""
+    """A history cannot be read or checked. The message gives the location and what was expected."""
 
     def __init__(self, message: str, event: int | None = None) -> None:
         super().__init__(message)
         self.event = event
-        """The number of the event in question, from 1, where it is one that could be read."""
+        """The number of the offending event, from 1; None if the event could not be read at all."""
 
 
 class Event(msgspec.Struct, omit_defaults=True, rename="camel", gc=False):
     """An operation's invocation or its completion.
 
-    `time` is in nanoseconds since the start of the run, on the clock named by `clock`; across
-    clocks `uncertainty_ns` widens both ends.
+    `time` is in nanoseconds since the start of the run, on the clock named by `clock`. When times of
+    different clocks are compared, `uncertainty_ns` widens both ends of the operation.
+
+        from faultlab.history import Event, encode_event
+
+        event = Event(process=0, type="invoke", f="write", key="x", value=1, time=100)
+        print(encode_event(event))
     """
 
     process: int | str
@@ -41,7 +46,7 @@ class Event(msgspec.Struct, omit_defaults=True, rename="camel", gc=False):
     term: int | None = None
     """On a completion: the term in which the answering leader proposed or served it."""
     member: str | None = None
-    """The member that the client was connected to; on a completion the one that was asked last."""
+    """The member that the client was connected to; on a completion, the member that it contacted last."""
     intended: int | None = None
     """On an invocation at a constant rate: when it should have started. Latency counts from here."""
     error: str | None = None

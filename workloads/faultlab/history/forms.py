@@ -36,7 +36,7 @@ _JEPSENS_BINARY = b"JEPSEN"
 def reader_of(head: bytes) -> Callable[[BinaryIO], Iterator[Record]] | None:
     """Picks the parser for a text from its first bytes; None for JSON lines.
 
-    Raises HistoryError where it is Jepsen's own binary form.
+    Raises HistoryError for Jepsen's binary format.
     """
     if head.startswith(_JEPSENS_BINARY):
         raise HistoryError("it is Jepsen's binary file; its history is in history.edn, in the same folder")
@@ -46,7 +46,7 @@ def reader_of(head: bytes) -> Callable[[BinaryIO], Iterator[Record]] | None:
         return edn_records
     text = head.lstrip()
     if b"\r" in text and b"\n" not in text:
-        return json_records  # lines as the first Macs ended them
+        return json_records  # the line endings of classic Mac OS
     if text[:1] == b"[" or (text[:1] == b"{" and not _WHOLE.match(text)):
         return json_records
     if text[:1] != b"{" and _LOG.search(head):
@@ -55,7 +55,10 @@ def reader_of(head: bytes) -> Callable[[BinaryIO], Iterator[Record]] | None:
 
 
 def numbered_lines(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
-    """Each line with its number. Raises HistoryError for one that is too long, without reading all of it."""
+    """Yields each line with its number.
+
+    Raises HistoryError for a line that is too long, without reading it all.
+    """
     for number, line in enumerate(iter(partial(stream.readline, limits.MAX_EVENT_BYTES + 1), b""), start=1):
         if len(line) > limits.MAX_EVENT_BYTES:
             raise not_an_event(number, limits.TOO_LARGE)
@@ -81,20 +84,23 @@ def edn_records(stream: BinaryIO) -> Iterator[Record]:
 
 
 class _Quoted(str):
-    """Text that was a string in EDN, and no keyword."""
+    """Text that was a quoted string in EDN, as opposed to a keyword."""
 
 
 def _edn_elements(stream: BinaryIO) -> Iterator[Record]:
-    """Refuses a history in which both `:x` and `"x"` are keys, since both are read as the text x."""
+    """Yields the records of an EDN text, with only the fields that an event can have.
+
+    Raises HistoryError if both `:x` and `"x"` are keys, since both are read as the text x.
+    """
     kinds: dict[tuple[str, str], type] = {}
     has_strings = False
 
-    def quoted(text: str) -> str:
+    def mark_as_quoted(text: str) -> str:
         nonlocal has_strings
         has_strings = True
         return _Quoted(text)
 
-    for line, element in _elements(stream, partial(edn.parse, string=quoted)):
+    for line, element in _elements(stream, partial(edn.parse, string=mark_as_quoted)):
         record = {name: element[name] for name in _ENTRIES if name in element}
         keys = [("key", record.get("key")), *keys_in(record.get("value"))]
         for role, key in keys if record.get("process") != NEMESIS else ():
@@ -128,7 +134,7 @@ def _process(text: str) -> int | str:
 
 
 class _Buffer:
-    """The part of a stream's text that is in memory, and the parser's place in it."""
+    """The portion of a stream's text that is in memory, and the parser's position in it."""
 
     def __init__(self, stream: BinaryIO) -> None:
         self._stream = stream
@@ -155,11 +161,11 @@ class _Buffer:
 
     def read(self, size_bytes: int) -> None:
         """Drops the text that is parsed, and appends more from the stream."""
-        piece = self._stream.read(size_bytes)
-        self.has_more = bool(piece)
+        chunk = self._stream.read(size_bytes)
+        self.has_more = bool(chunk)
         self.text, self.position = self.text[self.position :], 0
         try:
-            self.text += self._decoder.decode(piece, final=not self.has_more)
+            self.text += self._decoder.decode(chunk, final=not self.has_more)
         except UnicodeDecodeError as error:
             line = self.line + self.text.count("\n") + error.object.count(b"\n", 0, error.start)
             raise not_an_event(line, not_utf8(error.object[error.start])) from error
@@ -171,7 +177,7 @@ class _Buffer:
         if self.remaining < _PIECE_BYTES:
             self.read(_PIECE_BYTES)
             return
-        self.read(limits.MAX_EVENT_BYTES)  # all at once, or it would be parsed again for each piece
+        self.read(limits.MAX_EVENT_BYTES)  # all at once, or it would be parsed again for each chunk
         encoded = self.text.encode()
         if len(encoded) > limits.MAX_EVENT_BYTES and not limits.is_closed(encoded[: limits.MAX_EVENT_BYTES]):
             raise not_an_event(self.line, f"{limits.TOO_LARGE}, or lacks a closing bracket or quote")
@@ -244,8 +250,8 @@ def _refuse_constant(name: str) -> Any:
 
 def two_keys(line: int, text: str | None, other: str | None) -> HistoryError:
     """Builds the error for a key that is written both as a string and in another way."""
-    why = f'both "{text}" and {other} are keys in this history; always write a key the same way'
-    return not_an_event(line, why)
+    reason = f'both "{text}" and {other} are keys in this history; always write a key the same way'
+    return not_an_event(line, reason)
 
 
 def not_an_event(line: int, why: str) -> HistoryError:

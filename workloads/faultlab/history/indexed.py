@@ -1,6 +1,6 @@
 """Orders a Jepsen history by `:index`.
 
-Jepsen's checkers take the order of events from the index. `:time` is read apart from it, and can run
+Jepsen's checkers take the order of events from the index. `:time` is measured separately, and can run
 backwards from one index to the next.
 """
 
@@ -15,12 +15,12 @@ from faultlab.history.operations import NEMESIS
 def in_index_order(entries: Iterable[tuple[int, Event, Any]]) -> list[tuple[int, Event]]:
     """Maps (line, event, index) to (line, event), sorted by index and with strictly increasing times.
 
-    A time is raised no more than that takes. Nothing changes unless each client event has its own index.
+    Times are raised as little as possible. Nothing changes unless each client event has its own index.
     """
-    found = list(entries)
-    indexes = [index for _, event, index in found if event.process != NEMESIS]
+    records = list(entries)
+    indexes = [index for _, event, index in records if event.process != NEMESIS]
     if all(isinstance(index, int) for index in indexes) and len(set(indexes)) == len(indexes):
-        found.sort(key=lambda entry: entry[2] if isinstance(entry[2], int) else -1)
-        for before, event in pairwise(event for _, event, _ in found if event.process != NEMESIS):
+        records.sort(key=lambda entry: entry[2] if isinstance(entry[2], int) else -1)
+        for before, event in pairwise(event for _, event, _ in records if event.process != NEMESIS):
             event.time = max(event.time, before.time + 1)
-    return [(line, event) for line, event, _ in found]
+    return [(line, event) for line, event, _ in records]

@@ -31,14 +31,14 @@ def has_tuples(operations: Iterable[Operation]) -> bool:
     if any(operation.key is not None for operation in operations):
         return False
     evidence = next((operation for operation in operations if _must_be_tuple(operation)), None)
-    odd = next((operation for operation in operations if not _may_be_tuple(operation)), None)
+    non_tuple = next((operation for operation in operations if not _may_be_tuple(operation)), None)
     if evidence is None:
-        return odd is None and any(operation.f == "cas" for operation in operations)
-    if odd is not None:
+        return non_tuple is None and any(operation.f == "cas" for operation in operations)
+    if non_tuple is not None:
         raise HistoryError(
-            f"{odd.describe()}: its value is not [key, value], but {evidence.describe()} has one; write "
-            'the key of every operation as "key"',
-            odd.index,
+            f"{non_tuple.describe()}: its value is not [key, value], but {evidence.describe()} has one; "
+            'write the key of every operation as "key"',
+            non_tuple.index,
         )
     return True
 

@@ -11,9 +11,12 @@ MAX_DEPTH: Final = 100
 MAX_TIME_NS: Final = 10**30
 MAX_COMPRESSION_LAYERS: Final = 4
 MAX_EVENTS_IN_MEMORY: Final = 2_000_000
-"""Of a history that is checked for a consistency model or an isolation level."""
+"""The limit for a history that is checked for a consistency model or an isolation level."""
 MAX_TEXT_TRANSACTIONS: Final = 1_000_000
-"""Of a Plume or AWDIT file, which is read whole before its first event is known. Each makes two events."""
+"""The limit for a Plume or AWDIT file, which is read whole before its first event is known.
+
+Each transaction makes two events.
+"""
 
 TOO_LARGE: Final = f"it is larger than the limit of {MAX_EVENT_BYTES >> 20} MiB for one event"
 TOO_DEEP: Final = f"it is nested deeper than the limit of {MAX_DEPTH} levels"
@@ -27,7 +30,7 @@ _NO_BRACKETS: Final = bytes(set(range(256)) - set(b"[{(]})"))
 
 
 def finite_float(text: str) -> float:
-    """Raises ValueError on overflow, as `int` does: all such numbers would compare as equal."""
+    """Parses a float. Raises ValueError on overflow, since all such numbers would compare as equal."""
     if math.isinf(value := float(text)):
         raise ValueError(TOO_MANY_DIGITS)
     return value
@@ -46,6 +49,9 @@ def is_closed(text: bytes) -> bool:
 
 
 def _depth_changes(text: bytes) -> memoryview:
-    """1 for each opening bracket and -1 for each closing one. No Python loop: the text may be megabytes."""
+    """Returns 1 for each opening bracket and -1 for each closing one.
+
+    It has no Python loop, since the text may be megabytes.
+    """
     unescaped = text.replace(b"\\\\", b"").replace(b'\\"', b"")
     return memoryview(_STRING_OR_COMMENT.sub(b"", unescaped).translate(_STEPS, _NO_BRACKETS)).cast("b")

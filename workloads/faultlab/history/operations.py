@@ -5,8 +5,8 @@ the invocation before it (same `f`, same key), a process's times never go back, 
 appears again after `info`. Anything else is refused with the event's number, because a checker that
 guesses at what was meant proves nothing.
 
-What one process did earlier came earlier. Between processes time says who came first; the order of lines
-only where times are equal.
+Within a process, the order of events is the order of lines. Between processes, time decides which event came
+first, and the order of lines only breaks ties.
 """
 
 from collections.abc import Container, Iterable, Iterator
@@ -21,7 +21,7 @@ from faultlab.history.steps import has_steps, in_elles_form
 Outcome = Literal["ok", "fail", "info"]
 
 NEMESIS = "nemesis"
-"""The process that breaks things, as Jepsen calls it. It is no client, whatever it does."""
+"""Jepsen's name for the process that injects faults. It is never treated as a client."""
 
 
 READS = frozenset({"read", "get", "poll", "dequeue"})
@@ -31,7 +31,7 @@ REQUEST = "request"
 """The `f` of a request to a service. Its key is the endpoint, and its result the status code."""
 
 UNEQUAL = "the value was another"
-"""The error of a cas that was decided, and did not swap."""
+"""The error of a cas that did not swap, because the key held a value other than the expected one."""
 
 _CERTAIN = (0, 0)
 
@@ -39,21 +39,31 @@ _CERTAIN = (0, 0)
 class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True, gc=False):
     """One invocation with its completion, its ends already widened by the events' uncertainty.
 
-    `start` and `end` are nanoseconds since the start of the run; the operation took effect (if it
-    did) at some moment in between, both included. `end` is None where nobody knows: it may take
+    `start` and `end` are nanoseconds since the start of the run. If the operation took effect, it did so at
+    some time in between, both included. `end` is None if the outcome is unknown: the operation may take
     effect at any time after `start`, or never.
+
+        from faultlab.history import Event, pair_events
+
+        events = [Event(0, "invoke", "read", "x", None, 100), Event(0, "ok", "read", "x", 7, 250)]
+        (operation,) = pair_events(events)
+        assert (operation.result, operation.latency) == (7, 150)
     """
 
     index: int
-    """Number of the invocation among the history's events, from 1: the line, where no line is blank.
-    In a file without invocations, that of the completion."""
+    """The number of the invocation among the history's events, from 1.
+
+    It is the line number if no line is blank. In a file without invocations, it is the number of the
+    completion.
+    """
     process: int | str
     f: str
     key: str | None
     value: Any
     """The invocation's value."""
     result: Any
-    """The value of an ok completion, or of a request's that failed; otherwise None."""
+    """The value of an ok completion, or of the completion of a service request that failed; otherwise None.
+    """
     outcome: Outcome
     start: int
     end: int | None
@@ -62,14 +72,16 @@ class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True,
     completion: int | None = None
     """Number of the completion among the history's events."""
     widened: tuple[int, int] = _CERTAIN
-    """By how much `start` was moved back and `end` forward for the uncertainty of the clocks."""
+    """How many nanoseconds `start` was moved back and `end` forward for the uncertainty of the clocks."""
     intended: int | None = None
     """The scheduled start under a constant rate, if recorded."""
     given_up: int | None = None
     """When the client stopped waiting and called it `info`; None for other outcomes."""
     last_member: str | None = None
-    """The member contacted last, which sent the reply if there was one. `member` is where the client was at
-    first."""
+    """The member contacted last, which sent the reply if there was one.
+
+    `member` is the one contacted first.
+    """
     term: int | None = None
     """The term in which the leader that answered proposed or served it."""
     session: int | str | None = None
@@ -81,37 +93,38 @@ class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True,
 
     @property
     def is_write(self) -> bool:
-        """Whether it may have changed something."""
+        """Whether the operation may have changed data."""
         return self.f not in READS
 
     @property
     def completed(self) -> int | None:
-        """When the client knew the outcome, or gave up; None where the history ends before."""
+        """When the client learned the outcome or gave up; None if the history ends before that."""
         return self.given_up if self.end is None else self.end - self.widened[1]
 
     @property
     def due(self) -> int:
-        """When it should have started, from which its latency counts."""
+        """When the operation should have started. Its latency counts from this time."""
         return self.start if self.intended is None else min(self.intended, self.start)
 
     @property
     def latency(self) -> int | None:
-        """Nanoseconds from when it was due until the client knew the outcome, or gave up."""
+        """Nanoseconds from when the operation was due until the client learned the outcome or gave up."""
         completed = self.completed
         return None if completed is None else completed - self.due
 
     def describe(self) -> str:
-        """The operation in a few words, for messages."""
+        """Returns a few words that identify the operation in a message."""
         what = f"{self.f} {self.key}" if self.key is not None else self.f
         return f"process {self.process}, {what} (event {self.index})"
 
 
 def pair_events(events: Iterable[Event], *, ignore: Container[str] = ()) -> list[Operation]:
-    """The operations of all clients, in order of their invocations, except those whose `f` is in `ignore`.
+    """Returns the operations of all clients in the order of invocation, except those whose `f` is in
+    `ignore`.
 
-    Operations still open at the end are `info`. Passed over is what neither invokes nor completes a
-    client's operation: the nemesis, and processes with a name that only ever say `info`. Raises HistoryError
-    at the first event that is not well formed.
+    Operations that are still open at the end are `info`. Events of the nemesis are skipped, and so are those
+    of named processes that only ever log `info`. Raises HistoryError at the first event that is not well
+    formed.
     """
     return sorted(stream_operations(events, ignore=ignore), key=attrgetter("index"))
 
@@ -121,9 +134,9 @@ def stream_operations(events: Iterable[Event], *, ignore: Container[str] = ()) -
 
     Operations that are open at a malformed event are yielded as `info` before the error is raised.
     """
-    opened: dict[int | str, tuple[int, Event]] = {}
+    open_invocations: dict[int | str, tuple[int, Event]] = {}
     last_time: dict[int | str, int] = {}
-    gone: dict[int | str, int] = {}
+    retired_at: dict[int | str, int] = {}
     watchers: dict[int | str, int] = {}
     """Processes with an `info` before any invocation, and the number of that event."""
     problem, number, implied = "", 0, False
@@ -139,31 +152,32 @@ def stream_operations(events: Iterable[Event], *, ignore: Container[str] = ()) -
             if kind == "info" and process not in last_time:
                 watchers.setdefault(process, number)
                 continue
-        if process in gone or now < last_time.get(process, now) or event.uncertainty_ns < 0:
-            problem = _out_of_turn(event, gone.get(process), last_time.get(process, now))
+        if process in retired_at or now < last_time.get(process, now) or event.uncertainty_ns < 0:
+            problem = _out_of_turn(event, retired_at.get(process), last_time.get(process, now))
             break
         last_time[process] = now
         if kind == "invoke":
-            if process in opened:
-                problem = f"the process still has an open operation, invoked at event {opened[process][0]}"
+            if process in open_invocations:
+                invoked_at = open_invocations[process][0]
+                problem = f"the process still has an open operation, invoked at event {invoked_at}"
                 break
             if process in watchers:
                 problem = (f"the process's info at event {watchers[process]} completes nothing: the line "
                            "that invoked its operation is missing")  # fmt: skip
                 break
-            opened[process] = (number, event)
+            open_invocations[process] = (number, event)
             continue
-        if process not in opened:
+        if process not in open_invocations:
             problem = f"{kind} completes nothing: the process has no open operation"
             break
-        index, invoke = opened[process]
+        index, invoke = open_invocations[process]
         if invoke.f != event.f or invoke.key != event.key:
             problem = f"completes {_what(event)}, but event {index} invoked {_what(invoke)}"
             break
-        del opened[process]
+        del open_invocations[process]
         plain = invoke.key is not None and not (type(invoke.value) is list and has_steps(invoke.value))
         if kind == "ok" and plain and not (invoke.uncertainty_ns or event.uncertainty_ns):
-            # The common case of `_operation`, inlined for speed.
+            # The common case of `_build_operation`, inlined for speed.
             yield Operation(
                 index, process, invoke.f, invoke.key, invoke.value, event.value, "ok", invoke.time, now,
                 invoke.member, event.error, number, _CERTAIN, invoke.intended, None,
@@ -171,9 +185,9 @@ def stream_operations(events: Iterable[Event], *, ignore: Container[str] = ()) -
             )  # fmt: skip
             continue
         if kind == "info":
-            gone[process] = number
+            retired_at[process] = number
         yield _operation(index, invoke, number, event)
-    yield from (_operation(index, invoke, None, None) for index, invoke in opened.values())
+    yield from (_operation(index, invoke, None, None) for index, invoke in open_invocations.values())
     if problem:
         raise _broken(number, event, problem)
 
@@ -183,6 +197,9 @@ def _what(event: Event) -> str:
 
 
 def _out_of_turn(event: Event, gone_at: int | None, last_time: int) -> str:
+    """Says why an event is invalid: its process already ended with `info`, its time runs backwards, or its
+    uncertainty is negative.
+    """
     if gone_at is not None:
         return (
             f"its operation ended as info at event {gone_at}, so the process must never appear again; give "

@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 def usable_cores() -> int:
-    """The number of workers that can run at once; 1 where forking is not safe."""
+    """Returns the number of workers that can run at once; 1 on platforms where forking is not safe."""
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else 1
 
 
@@ -36,13 +36,13 @@ def parallel_map(function: Callable[[int], T], tasks: Sequence[int], workers: in
     busy: dict[Any, int] = {}
     try:
         while waiting and len(processes) < workers:
-            ours, theirs = context.Pipe()
-            busy[ours] = waiting.pop()
-            ours.send(busy[ours])
-            process = context.Process(target=_serve, args=(function, theirs, list(busy)), daemon=True)
+            parent_end, child_end = context.Pipe()
+            busy[parent_end] = waiting.pop()
+            parent_end.send(busy[parent_end])
+            process = context.Process(target=_serve, args=(function, child_end, list(busy)), daemon=True)
             process.start()
             processes.append(process)
-            theirs.close()
+            child_end.close()
         while busy:
             pipe: Any = wait(list(busy))[0]
             task = busy.pop(pipe)
@@ -63,6 +63,7 @@ def parallel_map(function: Callable[[int], T], tasks: Sequence[int], workers: in
 
 
 def _serve(function: Callable[[int], object], pipe: "Connection", inherited: Sequence["Connection"]) -> None:
+    """Runs in a worker: receives tasks from the pipe, and sends back `(result, error)` for each."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent handles Ctrl-C.
     for parents_end in inherited:
         parents_end.close()

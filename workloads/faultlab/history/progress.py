@@ -29,7 +29,7 @@ def showing_progress(show: Callable[[str], object]) -> Iterator[None]:
 
 
 def report_progress(message: str) -> None:
-    """Passes the message on if somebody listens and a message is due."""
+    """Passes the message to the listener, if there is one and INTERVAL_S has passed since the last."""
     listener = _listener.get()
     if listener is not None and time.monotonic() - listener.shown_at >= INTERVAL_S:
         listener.shown_at = time.monotonic()

@@ -1,7 +1,7 @@
 """Reads histories in all supported formats; docs/histories.md has the whole format.
 
-Histories as `encode_event` writes them are decoded as they are. Whatever else a line may be (a key that is a
-number or missing, no times, EDN) becomes a record first, and the record an event.
+Lines in the form that `encode_event` writes are decoded directly. Any other line (with a key that is a number
+or missing, without times, in EDN) is first parsed into a record, which is then converted to an event.
 """
 
 import io
@@ -31,10 +31,18 @@ _LAST_COMMA = re.compile(rb'("[^"\\]*(?:\\.[^"\\]*)*"?)|,(?=\s*[}\]])')
 
 
 class HistoryReader:
-    """Reads a file's events in order and tracks their line numbers. `path` None: standard input.
+    """Reads a file's events in order and tracks their line numbers. If `path` is None, it reads standard
+    input.
 
-    Raises HistoryError with file and line where something is no event, and OSError where the file cannot
-    be read.
+        from pathlib import Path
+        from faultlab.history import HistoryReader
+
+        reader = HistoryReader(Path("history.ndjson"))
+        for number, event in enumerate(reader, start=1):
+            print(f"line {reader.line_of(number)}: {event.type} {event.f}")
+
+    Iterating raises HistoryError, with file and line, for anything that is not an event, and OSError if the
+    file cannot be read.
     """
 
     def __init__(self, path: Path | None) -> None:
@@ -43,18 +51,18 @@ class HistoryReader:
         """Whether a client's operation that was read so far has succeeded."""
         self._path = path
         self._shifts = [(0, 0)]
-        """Numbers of events, and how far the lines are ahead from there on."""
+        """Pairs of an event's number and the offset from event numbers to line numbers from that event on."""
         self._keys: set[str | None] = set()
         self._numbered_keys: set[str | None] = set()
         """Keys that are not strings in the file; none may collide with a string key."""
         self._step_keys: dict[tuple[str, str], bool] = {}
-        """For each key of a transaction's steps, whether it is a string in the file."""
+        """Maps each key in a transaction's steps to whether it is a string in the file."""
         self._clock: type | None = None
         """The type of the clients' timestamps, once one has been read."""
         self._last_time = 0
 
     def line_of(self, event: int) -> int:
-        """The line of an event that was read, by its number."""
+        """Returns the line number of an event that has been read, given the event's number."""
         return event + self._shifts[bisect_right(self._shifts, event, key=lambda shift: shift[0]) - 1][1]
 
     def __iter__(self) -> Iterator[Event]:
@@ -113,14 +121,14 @@ class HistoryReader:
             yield number, event
 
     def _event(self, line: int, record: dict[str, Any]) -> Event:
-        """The event that a record represents."""
+        """Validates a record and converts it to an event. Raises HistoryError."""
         try:
             msgspec.json.encode(record)
         except UnicodeEncodeError as invalid:
             raise not_an_event(line, "a string has half a surrogate pair, which is not Unicode") from invalid
         process, kind, f = (record.get(name) for name in ("process", "type", "f"))
         if isinstance(process, float) and process.is_integer():
-            process = int(process)  # what pandas makes of whole numbers beside missing ones
+            process = int(process)  # pandas writes floats if a column has gaps
         if isinstance(process, bool) or not isinstance(process, int | str):
             raise _wrong(line, record, "process", "the number or name of the client, as in 3")
         if kind not in _TYPES:
@@ -140,6 +148,10 @@ class HistoryReader:
             raise not_an_event(line, str(refused)) from refused
 
     def _key(self, line: int, key: Any) -> str | None:
+        """Returns the key as a string or None.
+
+        Raises HistoryError if it is written both as a string and otherwise.
+        """
         if key is None or isinstance(key, str):
             if key in self._numbered_keys:
                 raise two_keys(line, key, key)
@@ -158,13 +170,16 @@ class HistoryReader:
                 raise two_keys(line, str(key), str(key))
 
     def _time(self, line: int, process: int | str, time: Any) -> int:
-        """Nanoseconds. Without any times at all the order of lines is the order of events."""
+        """Returns a record's time in nanoseconds.
+
+        In a history without times, the order of lines gives the times.
+        """
         if time is None and process == NEMESIS:
             return self._last_time
         if isinstance(time, str) and time.isdecimal():
             if len(time) > len(str(limits.MAX_TIME_NS)):
                 raise not_an_event(line, limits.TIME_OUT_OF_RANGE)
-            time = int(time)  # what JavaScript makes of whole numbers beyond 2 ** 53
+            time = int(time)  # JavaScript writes integers beyond 2 ** 53 as strings
         if isinstance(time, bool) or not isinstance(time, int | float | None):
             raise _wrong(line, {"time": time}, "time", "nanoseconds as a whole number")
         if time is not None and abs(time) > limits.MAX_TIME_NS:
@@ -193,7 +208,10 @@ def read_events(path: Path) -> Iterator[Event]:
 
 
 def _record(number: int, line: bytes, error: msgspec.DecodeError | UnicodeDecodeError) -> dict[str, Any]:
-    """The JSON object on a line that is not quite as `encode_event` writes it."""
+    """Parses the JSON object on a line that the strict decoder rejected with `error`.
+
+    Allows trailing commas.
+    """
     text = line.strip().rstrip(b", \t")
     try:
         if isinstance(error, msgspec.ValidationError):

@@ -29,7 +29,7 @@ DAMAGED = (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile)
 
 @contextmanager
 def open_plain(path: Path | None) -> Iterator[io.BufferedReader]:
-    """The file's text in UTF-8, read piece by piece; None: standard input. Raises OSError."""
+    """Opens a file as a stream of uncompressed UTF-8, or standard input if `path` is None. Raises OSError."""
     if path is None:
         yield _plain(sys.stdin.buffer)
         return
@@ -38,6 +38,10 @@ def open_plain(path: Path | None) -> Iterator[io.BufferedReader]:
 
 
 def _plain(stream: BinaryIO, layers: int = 0) -> io.BufferedReader:
+    """Decompresses the stream and converts it to UTF-8.
+
+    `layers` counts the compression layers removed so far.
+    """
     if layers > MAX_COMPRESSION_LAYERS:
         raise HistoryError(f"it has more layers of compression than the limit of {MAX_COMPRESSION_LAYERS}")
     head = stream.read(_PIECE_BYTES)
@@ -86,7 +90,10 @@ def _unpacked_zstd(stream: io.BufferedReader) -> BinaryIO:
 
 
 def _encoding(head: bytes) -> tuple[str, int]:
-    """The text's encoding and the length of its mark; UTF-16 also by the zeros beside its first letters."""
+    """Returns the text's encoding and the length of its byte-order mark.
+
+    UTF-16 without a mark is recognised by the zero bytes beside its first letters.
+    """
     for mark, encoding in _MARKS:
         if head.startswith(mark):
             return encoding, len(mark)
@@ -98,6 +105,7 @@ def _encoding(head: bytes) -> tuple[str, int]:
 
 
 def _from(head: bytes, stream: BinaryIO) -> Iterator[bytes]:
+    """Yields `head`, which was already read from the stream, and then the rest of the stream."""
     piece = head
     while piece:
         yield piece
@@ -112,7 +120,7 @@ def _recoded(pieces: Iterator[bytes], encoding: str) -> Iterator[bytes]:
 
 
 class _Pieces(io.RawIOBase):
-    """Pieces of bytes as a stream."""
+    """A readable raw stream over an iterator of byte chunks."""
 
     def __init__(self, pieces: Iterator[bytes]) -> None:
         self._pieces = pieces

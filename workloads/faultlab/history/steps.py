@@ -24,7 +24,9 @@ def has_steps(value: Any) -> bool:
 
 
 def keys_in(value: Any) -> list[tuple[str, Any]]:
-    """Returns a transaction's group and keys as they are written, each after its role; otherwise nothing."""
+    """Returns a transaction's group and keys as written, as `("group", x)` and `("step", x)`; empty for other
+    values.
+    """
     if not has_steps(value):
         return []
     groups, steps = ([("group", value[0])], value[1]) if _is_grouped(value) else ([], value)

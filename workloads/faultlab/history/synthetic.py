@@ -1,7 +1,7 @@
 """Generates histories from a simulated store that is linearizable by construction, for tests and benchmarks.
 
-Each operation takes effect at one moment between its invocation and its completion. Everything follows
-from the seed. Breaking such a history on purpose is the tests' business.
+Each operation takes effect at one instant between its invocation and its completion. The seed determines
+everything. Tests that need a violation corrupt such a history themselves.
 """
 
 import heapq
@@ -13,11 +13,11 @@ from typing import Any
 from faultlab.history.events import Event
 
 Apply = Callable[[Any, str, Any], tuple[Any, Any, bool]]
-"""(state, f, argument) -> state after, answer, whether it happened (else it is a `fail`)."""
+"""Maps (state, f, argument) to the new state, the result, and whether the operation succeeded."""
 
 
 def register(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
-    """A register with read, write and cas, null at first."""
+    """Applies a read, write or cas to a register that is initially null; see `Apply`."""
     if f == "read":
         return state, state, True
     if f == "write":
@@ -26,7 +26,7 @@ def register(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
 
 
 def string(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
-    """A string with get, put and append, empty at first."""
+    """Applies a get, put or append to a string that is initially empty; see `Apply`."""
     state = state or ""
     if f == "get":
         return state, state, True
@@ -34,7 +34,7 @@ def string(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
 
 
 def counter(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
-    """A key of the Raft KV with get, set, incr and del."""
+    """Applies a get, set, incr or del to a key of the Raft store; see `Apply`."""
     if f == "get":
         return state, state, True
     if f == "set":
@@ -53,12 +53,12 @@ class Workload:
     processes: int = 20
     keys: int = 10
     hot: float = 0.0
-    """Share of all operations that go to the key `k0`, beside its part of the rest."""
+    """The share of all operations that go to the key `k0`, in addition to its even share of the rest."""
     info: float = 0.01
     """Share of operations whose completion nobody saw; half of them never take effect."""
     weights: dict[str, float] = field(default_factory=lambda: {"read": 50, "write": 35, "cas": 15})
     values: int | None = None
-    """Written values are drawn from so many; None: each is written once."""
+    """The number of distinct values to write; None makes every written value unique."""
     apply: Apply = register
     duration_ns: int = 1_000_000
     """The mean time from invocation to completion."""
@@ -67,7 +67,7 @@ class Workload:
 
 
 def generate(workload: Workload, seed: int) -> list[Event]:
-    """The events, by time. The last operations may stay open."""
+    """Returns the events of a simulated run, ordered by time. The last operations may stay open."""
     return _Simulation(workload, random.Random(seed)).run()
 
 
@@ -124,19 +124,19 @@ class _Simulation:
         self._events.append(Event(process, "invoke", f, key, argument, now))
         end = now + 1 + int(rng.expovariate(1 / workload.duration_ns))
         lost = rng.random() < workload.info
-        moment = rng.randint(now, end)
+        effect_time = rng.randint(now, end)
         if lost:
-            moment += rng.choice((0, 20 * workload.duration_ns))
+            effect_time += rng.choice((0, 20 * workload.duration_ns))
         if not lost or rng.random() < 0.5:
-            self._at(moment, lambda _: self._effect(process, f, key, argument, None if lost else end))
+            self._at(effect_time, lambda _: self._effect(process, f, key, argument, None if lost else end))
         if lost:
             self._at(end, lambda when: self._lose(when, process, f, key, argument))
 
     def _effect(self, process: int, f: str, key: str, argument: Any, end: int | None) -> None:
-        state, answer, happened = self._workload.apply(self._store.get(key), f, argument)
+        state, result, happened = self._workload.apply(self._store.get(key), f, argument)
         self._store[key] = state
         if end is not None:
-            outcome = Event(process, "ok" if happened else "fail", f, key, answer, end)
+            outcome = Event(process, "ok" if happened else "fail", f, key, result, end)
             self._at(end, lambda when: self._complete(when, process, outcome))
 
     def _complete(self, now: int, process: int, outcome: Event) -> None:

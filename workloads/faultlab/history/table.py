@@ -56,7 +56,7 @@ class OperationTable(Sequence[Operation]):
         self._sizes = dict(sorted(self._timed.sizes.items()))
 
     def without(self, operations: Sequence[Operation]) -> "OperationTable":
-        """A view of the same files that leaves out some of this table's operations."""
+        """Returns a view of the same files that leaves out some of this table's operations."""
         view = copy.copy(self)
         view.hidden = self.hidden | {operation.index for operation in operations}
         view.summaries, view._sizes = {}, dict(self._sizes)
@@ -65,14 +65,18 @@ class OperationTable(Sequence[Operation]):
         return view
 
     def visible(self, operations: list[Operation]) -> list[Operation]:
-        """A bucket's operations as the sequence has them."""
+        """Sorts the operations by start time, in place, and returns those that are not hidden."""
         operations.sort(key=_START)
         return [op for op in operations if op.index not in self.hidden] if self.hidden else operations
 
     def slots(self, start_ns: int, end_ns: int) -> Iterator[list[Operation]]:
-        """The slots in which an operation may have been due or open between these times."""
+        """Yields the operations of each one-second slot in which one may have been due or open between these
+        times.
+        """
         spans = self._timed.spans
-        return self._load([s for s in self._sizes if spans[s][0] <= end_ns and spans[s][1] >= start_ns])
+        return self._load(
+            [slot for slot in self._sizes if spans[slot][0] <= end_ns and spans[slot][1] >= start_ns]
+        )
 
     def _load(self, slots: Iterable[int]) -> Iterator[list[Operation]]:
         for slot in slots:
@@ -96,20 +100,24 @@ class OperationTable(Sequence[Operation]):
         slots, ends = list(self._sizes), list(accumulate(self._sizes.values()))
         load = functools.lru_cache(1)(lambda number: next(self._load([slots[number]])))
 
-        def at(position: int) -> Operation:
+        def operation_at(position: int) -> Operation:
             number = bisect_right(ends, position)
             return load(number)[position - ends[number]]
 
         positions = range(len(self))
-        return list(map(at, positions[index])) if isinstance(index, slice) else at(positions[index])
+        return (
+            list(map(operation_at, positions[index]))
+            if isinstance(index, slice)
+            else operation_at(positions[index])
+        )
 
 
 def _shown_in_parts(
     operations: Iterator[Operation], show: Callable[[list[Operation]], None]
 ) -> Iterator[list[Operation]]:
-    while part := list(islice(operations, _SHOWN_AT_ONCE)):
-        show(part)
-        yield part
+    while chunk := list(islice(operations, _SHOWN_AT_ONCE)):
+        show(chunk)
+        yield chunk
 
 
 class StoredHistory:
@@ -121,9 +129,9 @@ class StoredHistory:
         on_batch: Callable[[list[Operation]], None] | None = None,
         events: Iterable[Event] | None = None,
     ) -> None:
-        """Raises HistoryError if a line is not an event, and OSError.
+        """Reads the history. Raises HistoryError if a line is not an event, and OSError.
 
-        `on_batch`: see OperationTable. `events` are the file's, from a caller that reads it anyway.
+        `on_batch` is passed to OperationTable. A caller that reads the file anyway can pass its `events`.
         """
         self._path = path
         self.nemesis: list[Event] = []
@@ -150,23 +158,23 @@ class StoredHistory:
 
 
 def between(operations: Sequence[Operation], start_ns: int, end_ns: int) -> Iterator[Operation]:
-    """The operations that started at or after `start_ns` and before `end_ns`."""
-    parts = operations.slots(start_ns, end_ns) if isinstance(operations, OperationTable) else [operations]
+    """Yields the operations that started at or after `start_ns` and before `end_ns`."""
+    chunks = operations.slots(start_ns, end_ns) if isinstance(operations, OperationTable) else [operations]
     return chain.from_iterable(
-        part[bisect_left(part, start_ns, key=_START) : bisect_left(part, end_ns, key=_START)]
-        for part in parts
+        chunk[bisect_left(chunk, start_ns, key=_START) : bisect_left(chunk, end_ns, key=_START)]
+        for chunk in chunks
     )
 
 
 def around(operations: Sequence[Operation], start_ns: int, end_ns: int) -> Iterable[Operation]:
-    """At least the operations that were due, started or completed between these times."""
+    """Returns the operations that were due, started or completed between these times, and possibly others."""
     if isinstance(operations, OperationTable):
         return chain.from_iterable(operations.slots(start_ns, end_ns))
     return operations
 
 
 def without(operations: Sequence[Operation], some: Sequence[Operation]) -> Sequence[Operation]:
-    """The operations except `some` of them."""
+    """Returns the operations that are not in `excluded`."""
     if not some:
         return operations
     if isinstance(operations, OperationTable):
@@ -176,7 +184,7 @@ def without(operations: Sequence[Operation], some: Sequence[Operation]) -> Seque
 
 
 def by_key(operations: Iterable[Operation]) -> Iterator[tuple[str | None, list[Operation]]]:
-    """Each key with its operations, ordered by start time."""
+    """Yields each key with its operations, ordered by start time."""
     if isinstance(operations, OperationTable):
         for bucket in operations.keyed.sizes:
             yield from by_key(operations.visible(operations.keyed.load(bucket)))
@@ -193,21 +201,22 @@ def map_keys(
     label: str,
     keyed: Groups | None = None,
 ) -> list[T]:
-    """Applies `function` to parts that each hold whole keys; those of a table on all cores.
+    """Applies `function` to chunks of operations that each contain whole keys, and returns the results.
 
-    `keyed` is a view to read in place of the table's own buckets.
+    A table's chunks are processed on all cores; any other sequence is one chunk. `label` names the work in
+    progress messages, and `keyed` is a view to read in place of the table's own buckets.
     """
     if not isinstance(operations, OperationTable):
         return [function(operations)]
     table, keyed = operations, keyed or operations.keyed
-    found = keyed.map(lambda part: function(table.visible(part)), keyed.sizes, usable_cores(), label)
-    return list(found.values())
+    results = keyed.map(lambda chunk: function(table.visible(chunk)), keyed.sizes, usable_cores(), label)
+    return list(results.values())
 
 
 def once_per_run(function: Callable[[Sequence[Operation]], T]) -> Callable[[Sequence[Operation]], T]:
     """Decorates a summary of all operations, so that it is computed only once.
 
-    The result is kept in `summaries` under the decorated function. Whoever has it already may put it there.
+    The result is kept in `summaries` under the decorated function. A caller may also put it there itself.
     """
 
     @functools.wraps(function)

@@ -17,31 +17,33 @@ SLOT_NS = 1_000_000_000
 
 
 class TimeIndex:
-    """An index of the operations in `stored`."""
+    """An index, by one-second slot, of the operations that are stored in some `Buckets`."""
 
     def __init__(self, stored: Buckets) -> None:
         self.sizes: Counter[int] = Counter()
         self.spans: dict[int, tuple[int, int]] = {}
-        """For each slot, bounds on when its operations were due and when they completed."""
+        """Maps each slot to the earliest time that its operations were due and the latest that they
+        completed.
+        """
         self._first_batch: dict[int, tuple[Extent, ...]] = {}
         self._late = Buckets()
-        self._read_batch = functools.lru_cache(1)(lambda at: _by_slot(stored.read(at)))
+        self._read_batch = functools.lru_cache(1)(lambda extents: _by_slot(stored.read(extents)))
 
     def add(self, batch: Sequence[Operation], extents: Iterable[Extent]) -> None:
         """Indexes a batch that was written to these extents. Raises OSError if the disk is full."""
-        where = tuple(extents)
-        for slot, own in _by_slot(batch).items():
+        batch_extents = tuple(extents)
+        for slot, slot_operations in _by_slot(batch).items():
             if slot in self._first_batch:
-                self._late.append(slot, own)
+                self._late.append(slot, slot_operations)
             else:
-                self._first_batch[slot] = where
-            self.sizes[slot] += len(own)
+                self._first_batch[slot] = batch_extents
+            self.sizes[slot] += len(slot_operations)
             first, last = self.spans.get(slot, (slot * SLOT_NS, (slot + 1) * SLOT_NS))
-            first = min([first, *[op.intended for op in own if op.intended is not None]])
-            self.spans[slot] = first, max(last, *[op.end or op.given_up or 0 for op in own])
+            first = min([first, *[op.intended for op in slot_operations if op.intended is not None]])
+            self.spans[slot] = first, max(last, *[op.end or op.given_up or 0 for op in slot_operations])
 
     def load(self, slot: int) -> list[Operation]:
-        """The slot's operations in the order of their invocations."""
+        """Returns the slot's operations in the order of their invocations."""
         late = self._late.stream(slot) if slot in self._late.sizes else ()
         return sorted([*self._read_batch(self._first_batch[slot])[slot], *late], key=attrgetter("index"))
 

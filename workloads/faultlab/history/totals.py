@@ -62,12 +62,12 @@ class Totals:
             if op.end >= self.last_end_ns.get(op.f, op.end):
                 self.last_end_ns[op.f] = op.end
             if op.term is None:
-                own, place = self.by_member[op.last_member], (op.start, op.index)
-                if not own or place < self._first_by_member[op.last_member]:
-                    self._first_by_member[op.last_member] = place
+                group_times, order = self.by_member[op.last_member], (op.start, op.index)
+                if not group_times or order < self._first_by_member[op.last_member]:
+                    self._first_by_member[op.last_member] = order
             else:
-                own = self.by_term[op.term]
-            for times in (self.acknowledged, own):
+                group_times = self.by_term[op.term]
+            for times in (self.acknowledged, group_times):
                 if times and completed < times[-1]:
                     insort(times, completed)
                 else:
@@ -76,5 +76,5 @@ class Totals:
 
 @once_per_run
 def totals(operations: Sequence[Operation]) -> Totals:
-    """The totals of a whole run."""
+    """Returns the totals of a whole run. They are computed only once for a table."""
     return Totals(operations)

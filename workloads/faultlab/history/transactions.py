@@ -43,25 +43,23 @@ class _Transaction(NamedTuple):
 def transaction_records(lines: Iterable[tuple[int, bytes]]) -> Iterator[tuple[int, dict[str, Any]]]:
     """Yields an invocation and a completion for each transaction, with its first line."""
     transactions = _parse(lines)
-    zeroed = {
-        key
-        for each in transactions
-        if each.outcome == "ok"
-        for f, key, value in each.steps
-        if (f, value) == ("w", 0)
-    }
+    keys_written_zero: set[str] = set()
+    for transaction in transactions:
+        if transaction.outcome == "ok":
+            keys_written_zero.update(key for f, key, value in transaction.steps if (f, value) == ("w", 0))
     for line, session, outcome, steps in transactions:
-        done = [
-            [f, key, None if (f, value) == ("r", 0) and key not in zeroed else value]
+        # A read of 0 saw the initial value, which is None in Elle's form, unless somebody wrote a 0.
+        elle_steps = [
+            [f, key, None if (f, value) == ("r", 0) and key not in keys_written_zero else value]
             for f, key, value in steps
         ]
-        record = {"process": session, "type": outcome, "f": "txn", "value": done, "time": 0}
+        record = {"process": session, "type": outcome, "f": "txn", "value": elle_steps, "time": 0}
         yield line, Implied(record, type="invoke")
         yield line, record
 
 
 def _parse(lines: Iterable[tuple[int, bytes]]) -> list[_Transaction]:
-    found: dict[tuple[object, ...], _Transaction] = {}
+    transactions: dict[tuple[object, ...], _Transaction] = {}
     sizes: Counter[int] = Counter()  # of each transaction as an event, by its first line
     sessions = separators = 0
     for number, raw in lines:
@@ -81,19 +79,19 @@ def _parse(lines: Iterable[tuple[int, bytes]]) -> list[_Transaction]:
                 "with r for a read"
             )
         new = _Transaction(number, session, "fail" if name == _ABORTED else "ok", [])
-        transaction = found.setdefault((number,) if name == _ABORTED else (session, name), new)
+        transaction = transactions.setdefault((number,) if name == _ABORTED else (session, name), new)
         transaction.steps.append([match[1], match[2], _value(match[3])])
         sizes[transaction.line] += _STEP_BYTES + len(match[2].encode()) + len(match[3].encode())
         if sizes[transaction.line] > limits.MAX_EVENT_BYTES:
             raise HistoryError(
                 f"line {transaction.line}: the transaction that begins here: {limits.TOO_LARGE}"
             )
-        if len(found) > limits.MAX_TEXT_TRANSACTIONS:
+        if len(transactions) > limits.MAX_TEXT_TRANSACTIONS:
             raise HistoryError(
                 f"line {number}: the file has more than the limit of {limits.MAX_TEXT_TRANSACTIONS:,} "
                 "transactions"
             )
-    return list(found.values())
+    return list(transactions.values())
 
 
 def _value(text: str) -> int | str:
@@ -111,7 +109,9 @@ class ShortForms:
         """How many transactions without a process have completed."""
 
     def expand(self, record: dict[str, Any]) -> list[dict[str, Any]]:
-        """Returns the history's next record, after its invocation if that was left out."""
+        """Returns the record with its missing fields filled in, preceded by its invocation if that was left
+        out.
+        """
         if record.get("process") == NEMESIS:
             return [record]
         self.invoked |= record.get("type") == "invoke"
@@ -136,6 +136,8 @@ class ShortForms:
 
 
 def with_invocations(records: Iterable[tuple[int, dict[str, Any]]]) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Applies `ShortForms` to records with their lines."""
+    """Applies a `ShortFormExpander` to records with their line numbers."""
     expand = ShortForms().expand
-    return ((line, each) for line, record in records for each in expand(record))
+    for line, record in records:
+        for expanded in expand(record):
+            yield line, expanded

@@ -71,7 +71,7 @@ class Locker(Protocol):
     """
 
     looks: int = 0
-    """Deprecated: use `attempts`. The count is stored here, so that subclasses that override it still work."""
+    """Deprecated: use `attempts`. The count is stored here, so subclasses that override it still work."""
 
     @property
     def attempts(self) -> int:

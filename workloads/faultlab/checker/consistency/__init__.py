@@ -1,7 +1,7 @@
 """Consistency models weaker than linearizability; docs/consistency.md defines them.
 
 `history` resolves which write each read observed, and `graph` orders operations by that and by their
-sessions. Each model adds edges of its own. A violation is a cycle, which `explain` puts into words.
+sessions. Each model adds edges of its own. A violation is a cycle, which `explain` describes.
 """
 
 from faultlab.checker.consistency.check import CONSISTENCY_MODELS, check_consistency, check_events

@@ -18,11 +18,14 @@ from faultlab.checker.consistency.visibility import (
 )
 
 _FEW_SESSIONS = 8
-"""With more, one order for all sessions is cheaper to find than one for each."""
+"""The session count above which one order for all sessions is cheaper to find than one order for each."""
 
 
 def causal(history: History) -> None:
-    """Each read sees its causal past. Transactions also need one commit order, as their literature has it."""
+    """Checks that each read sees its causal past.
+
+    As in the literature, transactions also need one commit order.
+    """
     if history.transactional:
         causal_convergence(history)
         return
@@ -33,12 +36,12 @@ def causal(history: History) -> None:
 
 
 def causal_convergence(history: History) -> None:
-    """Causal, and all sessions resolve concurrent writes by the same order."""
+    """Checks causal consistency, and that all sessions resolve concurrent writes in the same order."""
     _require_commit_order(_see_causal_past(history, order=True))
 
 
 def causal_memory(history: History) -> None:
-    """Causal, and each session sticks to an order of its own."""
+    """Checks causal consistency, and that each session sticks to one order of concurrent writes."""
     _see_causal_past(history, order=False)
     by_session: dict[Hashable, list[Read]] = {}
     for node in history.nodes:
@@ -57,7 +60,7 @@ def causal_memory(history: History) -> None:
 
 
 def read_committed(history: History) -> None:
-    """A read sees the transactions that earlier reads of its own transaction observed."""
+    """Checks that each read sees the transactions that earlier reads of its own transaction observed."""
     graph = Graph(history)
     for node, _ in graph.pasts():
         observed: dict[Key, int] = {}
@@ -68,13 +71,15 @@ def read_committed(history: History) -> None:
 
 
 def read_atomic(history: History) -> None:
-    """A read sees the transactions that any read of its own observed, and its session's earlier ones."""
+    """Checks that each read sees every transaction that its own transaction observed, and its session's
+    earlier ones.
+    """
     graph = Graph(history)
     graph.close()
-    own: dict[Node, int] = {}
-    for node, _ in graph.walk(own):
-        before = own[node.previous] if node.previous else 0
-        own[node] = before | node.written()
+    session_writes: dict[Node, int] = {}
+    for node, _ in graph.walk(session_writes):
+        before = session_writes[node.previous] if node.previous else 0
+        session_writes[node] = before | node.written()
         observed: dict[Key, int] = {}
         for read in node.reads:
             _observe(read, observed)
@@ -91,6 +96,10 @@ def _observe(read: Read, observed: dict[Key, int]) -> None:
 
 
 def _see_causal_past(history: History, *, order: bool) -> Graph:
+    """Raises Cycle if a read misses a write of its causal past; otherwise returns the graph.
+
+    With `order`, the graph also gets the edges between writes that the reads imply.
+    """
     graph = Graph(history)
     for node, past in graph.pasts():
         for read in node.reads:
@@ -99,6 +108,7 @@ def _see_causal_past(history: History, *, order: bool) -> Graph:
 
 
 def _require_commit_order(graph: Graph) -> None:
+    """Raises Cycle or Violation unless the graph and the reads of lists agree on one order of the writes."""
     for key in graph.history.keys.values():
         order_elements(graph, key.reads)
         if graph.history.transactional:

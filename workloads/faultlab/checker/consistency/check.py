@@ -38,7 +38,7 @@ class ConsistencyModel(NamedTuple):
 
     question: str
     anomaly: str
-    """The name of a cycle that violates it."""
+    """The name of a cycle that violates the model."""
     check: Callable[[History], None] | None
     """None for `eventual`, which is about final values and not about order."""
 
@@ -103,7 +103,7 @@ CONSISTENCY_MODELS: Final[Mapping[str, ConsistencyModel]] = {
 
 
 def model_named(name: str) -> ConsistencyModel:
-    """Looks a model up. Raises UnknownModelError."""
+    """Returns the consistency model with this name. Raises UnknownModelError."""
     if name not in CONSISTENCY_MODELS:
         raise UnknownModelError(
             f"there is no consistency model {name!r}; "
@@ -114,7 +114,10 @@ def model_named(name: str) -> ConsistencyModel:
 
 @contextmanager
 def collector_paused() -> Iterator[None]:
-    """The graph stays alive until the verdict, so the garbage collector would scan it repeatedly in vain."""
+    """Disables the garbage collector within the block.
+
+    The graph stays alive until the verdict, so the collector would scan it repeatedly in vain.
+    """
     enabled = gc.isenabled()
     gc.disable()
     try:
@@ -155,8 +158,8 @@ def check_consistency(
         model.check(history)
     except Undecided as reason:
         return result("unknown", str(reason))
-    except (Cycle, Violation) as found:
-        proof = explain(found, model.anomaly) if isinstance(found, Cycle) else found
+    except (Cycle, Violation) as error:
+        proof = explain(error, model.anomaly) if isinstance(error, Cycle) else error
         invalid = result("invalid", f"{proof.anomaly}: {proof}")
         return msgspec.structs.replace(
             invalid,
@@ -181,8 +184,10 @@ def linearizability_cycle(found: CheckResult) -> Violation | None:
         return None
     try:
         window = sorted(found.window, key=lambda operation: operation.index)
-        written = [value for operation in window for f, _, value in steps(operation) if f != "r"]
-        # A value from before the window plays the part of the initial one.
+        written: list[object] = []
+        for operation in window:
+            written.extend(value for f, _, value in steps(operation) if f != "r")
+        # A value from before the window is treated as the initial value.
         rebased = [
             msgspec.structs.replace(op, result=None) if op.f in READS and op.result not in written else op
             for op in window
@@ -212,7 +217,7 @@ def too_many_events(consistency: str) -> CheckerError:
 
 
 def within_limit(events: Iterable[Event], consistency: str) -> Iterator[Event]:
-    """Passes the events on, and raises CheckerError at the first that is one too many."""
+    """Yields the events, and raises CheckerError as soon as there are more than MAX_EVENTS_IN_MEMORY."""
     for number, event in enumerate(events):
         if number >= limits.MAX_EVENTS_IN_MEMORY:
             raise too_many_events(consistency)
@@ -223,17 +228,17 @@ def within_limit(events: Iterable[Event], consistency: str) -> Iterator[Event]:
 def check_events(
     events: Iterable[Event], consistency: str, *, time_limit_s: float = 60, settle_s: float = SETTLE_S
 ) -> ConsistencyResult:
-    """Like `check_consistency`, for a stream of events. Those of the nemesis show when faults ended."""
+    """Like `check_consistency`, for a stream of events. The nemesis's events show when the faults ended."""
     model_named(consistency)
     nemesis: list[Event] = []
 
-    def watched() -> Iterator[Event]:
+    def collect_nemesis_events() -> Iterator[Event]:
         for event in within_limit(events, consistency):
             if event.process == NEMESIS:
                 nemesis.append(event)
             yield event
 
-    operations = with_keys(pair_events(watched()))
+    operations = with_keys(pair_events(collect_nemesis_events()))
     return check_consistency(
         operations, consistency, time_limit_s=time_limit_s, healed_ns=healed_at(nemesis), settle_s=settle_s
     )

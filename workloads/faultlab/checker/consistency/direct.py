@@ -25,9 +25,10 @@ _Access = tuple[Any, float, Any, Hashable]
 
 
 def prove_sequential(operations: Sequence[Operation], budget: Budget) -> int | None:
-    """The number of reads in a history that is proven sequential; None if it is not proven.
+    """Tries to prove the history sequential. Returns its number of reads on success, and None if not proven.
 
-    Raises Undecided at the same limits as `History`, so that the path taken does not change the verdict.
+    Raises Undecided at the same limits as `ResolvedHistory`, so that the path taken does not change the
+    verdict.
     """
     history = _ByKey()
     try:
@@ -65,19 +66,19 @@ class _Key:
 
     def __init__(self) -> None:
         self.functions: set[str] = set()
-        """How it is changed."""
+        """The functions that change the key, such as `w` or `append`."""
         self.times = array("d")
         """Start and end of each access. Starts are even and ends are odd, so that none are equal."""
         self.values: list[Any] = []
-        """What each access needs and what it makes."""
+        """The value read and the value written, for each access in turn."""
 
     def accesses(self) -> list[_Access]:
-        """Unpacks them."""
+        """Returns the accesses as tuples of start, end, the value read and the value written."""
         return list(zip(self.times[::2], self.times[1::2], self.values[::2], self.values[1::2], strict=True))
 
 
 class _ByKey:
-    """Sorts operations by key."""
+    """Groups the reads and writes of a history by key."""
 
     def __init__(self) -> None:
         self.keys: defaultdict[str, _Key] = defaultdict(_Key)
@@ -87,18 +88,21 @@ class _ByKey:
         """Each session's last ok operation, and its end."""
 
     def add(self, operation: Operation) -> bool:
-        """False for a transaction, and where the order of lines is not that of the session."""
+        """Records an operation. Returns False if the direct proof cannot handle it.
+
+        That is the case for a transaction, and if the order of lines differs from the order of the session.
+        """
         if operation.index <= self._index or is_transaction(operation):
             return False
         self._index = operation.index
-        own = steps(operation)
-        self.graph_bytes += len(own) * BYTES_PER_STEP
+        operation_steps = steps(operation)
+        self.graph_bytes += len(operation_steps) * BYTES_PER_STEP
         if operation.outcome == "fail":
-            for f, name, value in own:
+            for f, name, value in operation_steps:
                 if f == "w" and value is not None:
                     self.keys[name].functions.add(f)  # It shows that the key is a register.
             return True
-        if not own:
+        if not operation_steps:
             return True
         start, end, session = 2 * operation.index, inf, session_of(operation)
         before = self._acknowledged.get(session)
@@ -109,22 +113,24 @@ class _ByKey:
                 return False
             end = 2 * operation.completion + 1
             self._acknowledged[session] = (operation, end)
-        need: Any = NO_VALUE
-        make: Hashable = NO_VALUE
-        key = self.keys[own[0][1]]
-        for f, _, value in own:
+        read_value: Any = NO_VALUE
+        written_value: Hashable = NO_VALUE
+        key = self.keys[operation_steps[0][1]]
+        for f, _, value in operation_steps:
             if f == "r":
-                need = value
+                read_value = value
             else:
-                make = freeze(value)
+                written_value = freeze(value)
                 key.functions.add(f)
         key.times.fromlist([start, end])
-        key.values += (need, make)
+        key.values += (read_value, written_value)
         return True
 
 
 def _prove_register(accesses: list[_Access]) -> int | None:
-    """The number of reads, including those of swaps that took effect, if the register is linearizable."""
+    """Returns the number of reads, including those of swaps that took effect; None unless the register is
+    linearizable.
+    """
     frozen = [
         (start, end, need if need is NO_VALUE else freeze(need), make) for start, end, need, make in accesses
     ]
@@ -140,16 +146,18 @@ def _prove_register(accesses: list[_Access]) -> int | None:
 
 
 def _prove_list(accesses: list[_Access]) -> int | None:
-    """The number of reads, if the list is linearizable with its appends in the order of the longest read."""
+    """Returns the number of reads; None unless the list is linearizable with its appends ordered as in the
+    longest read.
+    """
     appends = {access[3]: access for access in accesses if access[3] is not NO_VALUE}
     reads = [access for access in accesses if access[3] is NO_VALUE]
     if len(appends) + len(reads) < len(accesses):  # A value was appended twice.
         return None
-    by = separator(appends)
+    delimiter = separator(appends)
     longest: list[Hashable] = []
     by_length: defaultdict[int, list[_Access]] = defaultdict(list)
     for read in reads:
-        elements = _elements(read[2], by)
+        elements = _elements(read[2], delimiter)
         if elements is None or elements[: len(longest)] != longest[: len(elements)]:
             return None
         if len(elements) > len(longest):
@@ -163,15 +171,16 @@ def _prove_list(accesses: list[_Access]) -> int | None:
         order.append(appends.pop(element))
         order += by_length[length]
     order += appends.values()
-    latest = -1
+    latest_start = -1
     for start, end, _, _ in order:
-        if end < latest:
+        if end < latest_start:
             return None
-        latest = max(latest, start)
+        latest_start = max(latest_start, start)
     return len(reads)
 
 
 def _elements(value: Any, by: str | int | None) -> list[Hashable] | None:
+    """Returns the elements of a list that was read; None if the value cannot be split."""
     if value is None or isinstance(value, list):
         return [freeze(element) for element in value or ()]
     return split(value, by) if isinstance(value, str) and by is not None else None

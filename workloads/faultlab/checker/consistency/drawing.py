@@ -20,5 +20,6 @@ def draw(
         lines.append(f"  │    │ {step.why}")
         lines.append("  └────┘" if step is cycle[-1] else "  │    ▼")
     drawn = {step.before for step in cycle}
-    notes = [label for index, label in labels.items() if index not in drawn] + [each.why for each in premises]
+    notes = [label for index, label in labels.items() if index not in drawn]
+    notes += [premise.why for premise in premises]
     return lines + (["", "Given that:", *(f"  {note}" for note in notes)] if notes else [])

@@ -15,7 +15,7 @@ from faultlab.history.operations import Operation
 _HEALS = re.compile(r"stop|heal|resume|restart|recover|reset")
 
 _Reads = dict[str, tuple[Hashable, Operation]]
-"""By member: what its last read of one key returned, and that read."""
+"""Maps each member to the value of its last read of one key, and to that read."""
 
 
 def healed_at(nemesis: Iterable[Event]) -> float:
@@ -71,7 +71,7 @@ def _writes(operations: Sequence[Operation]) -> tuple[dict[str, set[str]], float
 def _final_reads(
     operations: Sequence[Operation], written: dict[str, set[str]], from_ns: float
 ) -> dict[str, _Reads]:
-    """Returns the members' last reads of each written key, of those that began at `from_ns` or later."""
+    """Returns each member's last read of each written key, among those that began at `from_ns` or later."""
     final: dict[str, _Reads] = {key: {} for key in sorted(written)}
     for operation in operations:
         if operation.outcome == "ok" and operation.start >= from_ns:
@@ -83,8 +83,11 @@ def _final_reads(
 
 
 def _check_agreement(final: dict[str, _Reads], quiet_ns: float) -> None:
-    """Raises Violation if members disagree on a key. Its proof is one read of each value of the first."""
-    differing = []
+    """Raises Violation if members disagree on a key.
+
+    The proof has one read of each value of the first such key.
+    """
+    differing: list[list[Operation]] = []
     for reads in final.values():
         by_content = dict(reads.values())
         if len(by_content) > 1:

@@ -1,6 +1,7 @@
-"""Puts a cycle into words."""
+"""Explains a dependency cycle in sentences."""
 
 from faultlab.checker.consistency.graph import Cycle, Edge, Graph
+from faultlab.checker.consistency.history import Node
 from faultlab.checker.consistency.result import Dependency, Violation
 from faultlab.checker.consistency.steps import describe
 from faultlab.history.operations import Operation
@@ -28,17 +29,18 @@ def explain(cycle: Cycle, anomaly: str) -> Violation:
     )
     anomaly = _name(cycle.graph, edges, premises, anomaly)
     dependencies = [_dependency(edge) for edge in edges]
-    *reasons, last = (each.why for each in dependencies)
+    *reasons, last = (dependency.why for dependency in dependencies)
     operations = "; ".join(describe(edge.before.operation) for edge in edges)
     message = f"{operations}. {', and '.join(reasons)}{', but ' if reasons else ''}{last}"
-    extra = [each for each in dict.fromkeys(map(_dependency, premises)) if each not in dependencies]
+    extra = [premise for premise in dict.fromkeys(map(_dependency, premises)) if premise not in dependencies]
     return Violation(anomaly, message, _mentioned([*edges, *premises]), dependencies, extra)
 
 
 def _rotated(edges: list[Edge]) -> list[Edge]:
     """Returns the cycle from its earliest operation on, preferring a start that makes an rw edge the last."""
     first = min(
-        range(len(edges)), key=lambda at: (edges[at - 1].kind != "rw", edges[at].before.operation.index)
+        range(len(edges)),
+        key=lambda index: (edges[index - 1].kind != "rw", edges[index].before.operation.index),
     )
     return edges[first:] + edges[:first]
 
@@ -58,7 +60,9 @@ def _name(graph: Graph, edges: list[Edge], premises: list[Edge], anomaly: str) -
 
 def _mentioned(edges: list[Edge]) -> list[Operation]:
     """Returns each operation once: first the ends of the edges, then the reads that they follow from."""
-    nodes = [node for edge in edges for node in (edge.before, edge.after)]
+    nodes: list[Node] = []
+    for edge in edges:
+        nodes += (edge.before, edge.after)
     nodes += [edge.read.node for edge in edges if edge.read]
     return list({node.operation.index: node.operation for node in nodes}.values())
 
@@ -74,10 +78,10 @@ def _between_operations(edges: list[Edge]) -> list[Edge]:
 
 def _premises(graph: Graph, edges: list[Edge]) -> list[Edge]:
     """Traces derived edges back to the paths that they follow from, breadth first."""
-    found = list(edges)
-    for edge in found:
+    traced = list(edges)
+    for edge in traced:
         read = edge.read
-        if len(found) > len(edges) + _MOST_PREMISES:
+        if len(traced) > len(edges) + _MOST_PREMISES:
             break
         if read is None or read.key.is_list or not read.observed or edge.kind == "wr":
             continue
@@ -86,8 +90,8 @@ def _premises(graph: Graph, edges: list[Edge]) -> list[Edge]:
             if edge.kind == "ww"
             else (read.key.writers[read.observed[0]], edge.after)
         )
-        found.extend([each for each in graph.path(*ends, edge.round) if each not in found])
-    return found[len(edges) :]
+        traced.extend([premise for premise in graph.path(*ends, edge.round) if premise not in traced])
+    return traced[len(edges) :]
 
 
 def _dependency(edge: Edge) -> Dependency:

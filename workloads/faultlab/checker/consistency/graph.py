@@ -18,13 +18,16 @@ class Edge(NamedTuple):
     after: Node
     kind: EdgeKind
     read: Read | None = None
-    """The read from which it follows."""
+    """The read from which the edge follows."""
     round: int = 0
     """A derived edge follows from edges of earlier rounds only."""
 
 
 class Cycle(Exception):
-    """The edges contradict each other. `premises` justify them; None: find the premises in the graph."""
+    """Raised when edges form a cycle.
+
+    `premises` justify the edges; if None, they are to be found in the graph.
+    """
 
     def __init__(self, graph: "Graph", edges: list[Edge], premises: list[Edge] | None = None) -> None:
         super().__init__()
@@ -32,17 +35,22 @@ class Cycle(Exception):
 
 
 class Graph:
-    """Starts as the causal order. Traversals raise Cycle if the edges have one."""
+    """The dependencies between a history's operations, initially the causal order.
+
+    Traversals raise Cycle on a cycle.
+    """
 
     def __init__(self, history: History) -> None:
         self.history = history
         self.derived: dict[Node, dict[Node, Edge]] = {}
-        """By `after`, then by `before`."""
+        """The edges that a model has derived, by their `after` node and then by their `before` node."""
         self.size = 0
         """The number of derived edges."""
         self.round = 0
         self.earlier = {key: [0] * len(key.writers) for key in history.keys.values()}
-        """For each write, the writes of the same key that precede it. Filled in by `pasts`."""
+        """Maps each key to a list that has, for each of its writes, the set of its writes that precede that
+        one. `iter_causal_pasts` fills it in.
+        """
 
     def add(self, before: Node, after: Node, kind: EdgeKind, read: Read | None = None) -> None:
         """Adds an edge, unless it is there already or lies within one transaction."""
@@ -74,7 +82,7 @@ class Graph:
                 continue
             stack, unvisited = [root], {root: iter(direct)}
             while stack:
-                node = next((each for each in unvisited[stack[-1]] if each not in done), None)
+                node = next((other for other in unvisited[stack[-1]] if other not in done), None)
                 if node is None:
                     node = stack.pop()
                     done[node] = self.predecessors(node)
@@ -88,11 +96,16 @@ class Graph:
     def walk(
         self, states: dict[Node, _State], sets_per_state: int = 1
     ) -> Iterator[tuple[Node, tuple[Node, ...]]]:
-        """Yields what `sorted` returns. The caller stores a state for each node, which is dropped again after
-        the node's last successor."""
+        """Yields each node with its predecessors, in topological order.
+
+        The caller stores a state for each node in `states`. To save memory, it is deleted after the node's
+        last successor. `sets_per_state` is the number of write sets in a state, for the memory budget.
+        """
         order = self.sorted()
         last_use = {node: node for node in order}
-        last_use |= {other: node for node, direct in order.items() for other in direct}
+        for node, direct in order.items():
+            for other in direct:
+                last_use[other] = node
         expiring: dict[Node, list[Node]] = {}
         for node, user in last_use.items():
             expiring.setdefault(user, []).append(node)
@@ -106,24 +119,24 @@ class Graph:
     def pasts(self) -> Iterator[tuple[Node, int]]:
         """Begins a round: yields each node, in order, with the set of all writes that precede it."""
         self.round += 1
-        through: dict[Node, int] = {}
-        for node, direct in self.walk(through):
-            past = through[node.previous] if node.previous else 0
+        writes_up_to: dict[Node, int] = {}
+        for node, direct in self.walk(writes_up_to):
+            past = writes_up_to[node.previous] if node.previous else 0
             for read in node.reads:
                 key = read.key
                 for number in (
                     self.latest(key, read.elements & ~key.select(past)) if read.elements else read.observed
                 ):
-                    past |= through[key.writers[number]]
+                    past |= writes_up_to[key.writers[number]]
             for other in direct[(node.previous is not None) + len(node.sources) :]:
-                past |= through[other]
+                past |= writes_up_to[other]
             for key, number in node.writes.items():
                 self.earlier[key][number] = key.select(past)
-            through[node] = past | node.written() if node.writes else past
+            writes_up_to[node] = past | node.written() if node.writes else past
             yield node, past
 
     def close(self) -> None:
-        """Fills in `earlier`."""
+        """Fills in `earlier`, the order among each key's writes that the current edges imply."""
         deque(self.pasts(), maxlen=0)
 
     def latest(self, key: Key, writes: int) -> Iterator[int]:
@@ -135,14 +148,17 @@ class Graph:
             writes &= ~(earlier[number] | 1 << number)
 
     def path(self, start: Node, end: Node, before_round: float = float("inf")) -> list[Edge]:
-        """Returns a shortest path of at least one edge; empty if there is none."""
+        """Returns a shortest path of at least one edge, or an empty list.
+
+        Of derived edges, it uses only earlier rounds'.
+        """
         onward: dict[Node, Edge] = {}
-        passed: set[Node] = set()
+        visited: set[Node] = set()
         queue = deque([end])
         while queue and start not in onward:
             node = queue.popleft()
             derived = [edge for edge in self.derived.get(node, {}).values() if edge.round < before_round]
-            for edge in (*session_edges(node, passed), *read_edges(node), *derived):
+            for edge in (*session_edges(node, visited), *read_edges(node), *derived):
                 if edge.before not in onward:
                     onward[edge.before] = edge
                     queue.append(edge.before)
@@ -157,7 +173,9 @@ class Graph:
 
 
 def session_edges(node: Node, passed: set[Node]) -> Iterator[Edge]:
-    """Yields an edge from each earlier operation of the session not in `passed`, and adds it there."""
+    """Yields an edge from each earlier operation of the node's session that is not in `visited`, and adds it
+    there.
+    """
     before = node.previous
     while before is not None and before not in passed:
         passed.add(before)

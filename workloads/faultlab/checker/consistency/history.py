@@ -36,7 +36,7 @@ class Node:
     """The writers that it read from, except for list elements that its session had already read."""
 
     def written(self) -> int:
-        """Returns its writes as a set over all keys."""
+        """Returns this node's writes as a bit set over all keys."""
         return sum(1 << key.offset + number for key, number in self.writes.items())
 
 
@@ -56,11 +56,11 @@ class Key:
 
     @property
     def is_list(self) -> bool:
-        """Whether it is appended to."""
+        """Whether the key is a list, because some operation appends to it."""
         return "append" in self.functions
 
     def select(self, writes: int) -> int:
-        """Returns this key's part of a set over all keys."""
+        """Extracts this key's bits from a set of writes that spans all keys."""
         return writes >> self.offset & (1 << len(self.writers)) - 1
 
 
@@ -72,9 +72,9 @@ class Read:
     key: Key
     observed: tuple[int, ...]
     elements: int = 0
-    """For a list: `observed` as a set."""
+    """`observed` as a bit set, if the key is a list."""
     shows_own: bool = False
-    """For a list: whether it ends with appends of its own transaction, which `observed` leaves out."""
+    """Whether a read of a list ends with appends of its own transaction, which `observed` leaves out."""
 
     @property
     def listed(self) -> tuple[int, ...]:
@@ -83,7 +83,7 @@ class Read:
 
 
 def members(writes: int) -> Iterator[int]:
-    """Yields the numbers in a set, highest first."""
+    """Yields the numbers of the writes in a bit set, highest first."""
     while writes:
         number = writes.bit_length() - 1
         yield number
@@ -95,12 +95,19 @@ class _Ambiguous(Exception):
 
 
 class History:
-    """The resolved history. Raises Violation for a read that no model allows, and HistoryError."""
+    """A history in which each read is matched with the writes that it observed.
+
+    The constructor raises Violation for a read that no model allows, and HistoryError for a malformed
+    operation.
+    """
 
     def __init__(
         self, operations: Sequence[Operation], budget: Budget, whole: "History | None" = None
     ) -> None:
-        """The operations of each session must be in order. `whole` is for `step_by_step`."""
+        """The operations of each session must be in order.
+
+        Only `split_transactions` passes `whole`, the unsplit history.
+        """
         self._operations = operations
         self.budget = budget
         self.keys: dict[str, Key] = {}
@@ -115,19 +122,23 @@ class History:
         pending: dict[Node, list[Step]] = {}
         size = 0
         for operation in operations:
-            own = steps(operation)
-            size += len(own) * BYTES_PER_STEP
+            operation_steps = steps(operation)
+            size += len(operation_steps) * BYTES_PER_STEP
             budget.check(size)
             if whole and is_transaction(operation) and operation.outcome != "fail":
-                size += len(own) * BYTES_PER_STEP  # the whole transactions stay in memory
-                pending |= {self._add(operation, [step]): [step] for step in own}
+                size += len(operation_steps) * BYTES_PER_STEP  # the whole transactions stay in memory
+                pending |= {self._add(operation, [step]): [step] for step in operation_steps}
                 continue
             self.transactional |= not whole and is_transaction(operation)
             if operation.outcome == "fail":
-                self._failed.update({(key, freeze(value)): operation for f, key, value in own if f != "r"})
-                self._failed_registers.update(key for f, key, value in own if f == "w" and value is not None)
-            elif own:
-                pending[self._add(operation, own)] = own
+                self._failed.update(
+                    {(key, freeze(value)): operation for f, key, value in operation_steps if f != "r"}
+                )
+                self._failed_registers.update(
+                    key for f, key, value in operation_steps if f == "w" and value is not None
+                )
+            elif operation_steps:
+                pending[self._add(operation, operation_steps)] = operation_steps
         self.width = 0
         """The number of bits in a set over all keys."""
         for key in self.keys.values():
@@ -166,12 +177,15 @@ class History:
             self.budget.check()
             self._resolve(node, pending[node])
             for read in node.reads if unobserved else ():
-                if found := unobserved.intersection(map(read.key.writers.__getitem__, read.observed)):
-                    unobserved -= found
-                    queue.extend(sorted(found, key=lambda each: each.operation.index))
+                if newly_observed := unobserved.intersection(
+                    map(read.key.writers.__getitem__, read.observed)
+                ):
+                    unobserved -= newly_observed
+                    queue.extend(sorted(newly_observed, key=lambda writer: writer.operation.index))
         return [node for node in pending if node not in unobserved]
 
     def _link(self) -> None:
+        """Sets each node's session, its predecessor in the session, and the writers that it read from."""
         last: dict[Hashable, Node] = {}
         known: dict[tuple[Hashable, Key], tuple[int, ...]] = {}
         for node in self.nodes:
@@ -214,8 +228,8 @@ class History:
                     node.reads.append(self._read_register(node, key, value))
                 elif written[name][-1] != freeze(value):
                     raise _bad_read("internal inconsistency", node, f"misses its own latest write to {name}")
-            except _Ambiguous as doubt:
-                self.doubt = self.doubt or str(doubt)
+            except _Ambiguous as error:
+                self.doubt = self.doubt or str(error)
 
     def _read_register(self, node: Node, key: Key, value: Any) -> Read:
         may_be_list = not key.writers and key.name not in self._failed_registers
@@ -241,9 +255,13 @@ class History:
         observed = tuple(dict.fromkeys([self._writer(node, key, element) for element in elements]))
         if len({*elements, *own}) < len(elements) + len(set(own)):
             raise _bad_read("duplicate element", node, f"saw an element of {key.name} twice")
-        if self.transactional and elements != [each for number in observed for each in key.values[number]]:
-            why = f"saw a transaction's appends to {key.name} in part or out of order"
-            raise _bad_read("intermediate read", node, why)
+        if self.transactional:
+            expected: list[Hashable] = []
+            for number in observed:
+                expected += key.values[number]
+            if elements != expected:
+                why = f"saw a transaction's appends to {key.name} in part or out of order"
+                raise _bad_read("intermediate read", node, why)
         resolved = observed, sum([1 << number for number in observed])
         if not own:
             self._lists[cached] = resolved
@@ -255,15 +273,19 @@ class History:
             return [freeze(element) for element in value or ()]
         if not isinstance(value, str):
             raise refuse(node.operation, f"a read of a list returns a list or a string, not {value!r}")
-        by = self._separators.get(key) or separator(key.numbers)
-        if by is None:
+        delimiter = self._separators.get(key) or separator(key.numbers)
+        if delimiter is None:
             raise _Ambiguous(
                 f"reads of {key.name} cannot be split into elements; end each value with a comma"
             )
-        self._separators[key] = by
-        return split(value, by)
+        self._separators[key] = delimiter
+        return split(value, delimiter)
 
     def _writer(self, node: Node, key: Key, value: Hashable) -> int:
+        """Returns the number of the write that produced a value which `node` read.
+
+        Raises Violation or _Ambiguous.
+        """
         numbers = key.numbers.get(value)
         if numbers is None:
             if failed := self._failed.get((key.name, value)):
@@ -274,7 +296,7 @@ class History:
         if len(numbers) == 1 and (value is not None or key.is_list):
             return numbers[0]
         if (version := node.operation.version) and not key.is_list and not node.writes:
-            numbers = [each for each in numbers if key.writers[each].operation.version == version]
+            numbers = [number for number in numbers if key.writers[number].operation.version == version]
             if len(numbers) == 1:
                 return numbers[0]
         what = (
@@ -298,7 +320,7 @@ def separator(appended: Collection[Hashable]) -> str | int | None:
 
 
 def split(text: str, by: str | int) -> list[Hashable]:
-    """Splits joined strings at their `separator`."""
+    """Splits joined strings after each `delimiter`, or into pieces of that length if it is a number."""
     if isinstance(by, int):
         return [text[start : start + by] for start in range(0, len(text), by)]
     *whole, rest = text.split(by)

@@ -29,21 +29,23 @@ _INITIAL = -1
 
 
 def sequential(history: History) -> None:
-    """Raises Cycle if there is no such order, and Undecided if time runs out."""
+    """Raises Cycle unless one order of all operations respects each session's order; Undecided if time runs
+    out.
+    """
     if not _times_give_order(history):
         find_order(Graph(history))
 
 
 def is_easily_sequential(history: History) -> bool:
     """Whether a sequential order is found within half of the remaining time."""
-    whole = history.budget
-    history.budget = whole._replace(deadline=(time.monotonic() + whole.deadline) / 2)
+    full_budget = history.budget
+    history.budget = full_budget._replace(deadline=(time.monotonic() + full_budget.deadline) / 2)
     try:
         sequential(history)
     except (Cycle, Undecided):
         return False
     finally:
-        history.budget = whole
+        history.budget = full_budget
     return True
 
 
@@ -78,7 +80,9 @@ def _readers_of_registers(history: History) -> _Readers:
 
 
 def _times_give_order(history: History) -> bool:
-    """Whether there is an order with each register's writes as `_likely_order` has them."""
+    """Returns whether there is a sequential order with each register's writes as `_guess_write_order` has
+    them.
+    """
     graph, readers = Graph(history), _readers_of_registers(history)
     _order_lists(graph)
     for key in history.keys.values():
@@ -102,15 +106,15 @@ def _likely_order(key: Key, readers: _Readers) -> list[int]:
 
     Whatever the times are, it returns the initial value and then each write that took effect, once.
     """
+    # Maps a write to the write of a transaction that read it, which must come directly after it.
     swaps = {
         read.observed[0] if read.observed else _INITIAL: read.node.writes[key]
         for read in key.reads
         if key in read.node.writes
     }
-    """For a value, the write of a transaction that read it, which must be the next."""
     tied = set(swaps.values())
     effective = (number for number, node in enumerate(key.writers) if node.session is not None)
-    chains = []
+    chains: list[list[int]] = []
     for head in [_INITIAL, *(number for number in effective if number not in tied)]:
         chain = [head]
         while (following := swaps.get(chain[-1])) in tied:
@@ -120,11 +124,15 @@ def _likely_order(key: Key, readers: _Readers) -> list[int]:
 
     def zone(chain: list[int]) -> float:
         operations = [key.writers[number].operation for number in chain]
-        operations += [read.node.operation for number in chain for read in readers.get((key, number), ())]
-        first_return = min([math.inf if each.end is None else each.end for each in operations])
-        return first_return + max([each.start for each in operations])
+        for number in chain:
+            operations += [read.node.operation for read in readers.get((key, number), ())]
+        first_return = min([math.inf if op.end is None else op.end for op in operations])
+        return first_return + max([op.start for op in operations])
 
-    return [number for chain in (chains[0], *sorted(chains[1:], key=zone), tied) for number in chain]
+    order: list[int] = []
+    for numbers in (chains[0], *sorted(chains[1:], key=zone), tied):
+        order += numbers
+    return order
 
 
 def _order_lists(graph: Graph) -> None:
@@ -170,17 +178,21 @@ class _Execution:
         """The time by which each operation had evidently taken effect."""
         for node, direct in reversed(self._predecessors.items()):
             end = math.inf if node.operation.end is None else node.operation.end
-            self._due[node] = min([end, *(self._due[each] for each in self._successors[node])])
+            self._due[node] = min([end, *(self._due[successor] for successor in self._successors[node])])
             for other in direct:
                 self._successors[other].append(node)
         self._waiting = {node: len(direct) for node, direct in self._predecessors.items()}
-        """For each operation not yet executed, the number of such predecessors."""
+        """Maps each operation that is not yet executed to the number of its predecessors that are not either.
+        """
         self._current: dict[Key, Node] = {}
         self._unread: dict[Key, dict[Node, None]] = {}
         """The operations that have yet to read each key's current value."""
 
     def run(self) -> tuple[Node, Node] | None:
-        """Returns None on success, or else a blocked write and the one that it should perhaps precede."""
+        """Returns None if all operations execute.
+
+        On a deadlock, returns a blocked write and the write that it should perhaps precede.
+        """
         ready = sorted(self._entry(node) for node, count in self._waiting.items() if not count)
         blocked: dict[Key, list[Node]] = {}
         while ready:
@@ -200,18 +212,25 @@ class _Execution:
                 self._waiting[successor] -= 1
                 if not self._waiting[successor]:
                     woken.append(successor)
-            for each in woken:
-                heapq.heappush(ready, self._entry(each))
+            for candidate in woken:
+                heapq.heappush(ready, self._entry(candidate))
         return self._deadlock() if self._waiting else None
 
     def _entry(self, node: Node) -> tuple[bool, float, int, Node]:
-        """Operations that nobody reads from go first, since they cannot block anything."""
+        """Returns the node's entry for the ready queue.
+
+        Operations that nobody reads from go first: they block nothing.
+        """
         blocks = any(write in self._readers for write in node.writes.items())
         return blocks, self._due[node], node.operation.index, node
 
     def _obstacle(self, node: Node) -> tuple[Key, Node] | None:
-        pending = ((key, reader) for key in node.writes for reader in self._unread.get(key, ()))
-        return next((each for each in pending if each[1] is not node), None)
+        """Returns a key that the node writes, and another node that has yet to read its current value."""
+        for key in node.writes:
+            for reader in self._unread.get(key, ()):
+                if reader is not node:
+                    return key, reader
+        return None
 
     def _deadlock(self) -> tuple[Node, Node]:
         """Follows who waits for whom around a cycle, and returns its most doubtful pair of writes."""
@@ -224,5 +243,5 @@ class _Execution:
                 pairs.append((node, self._current[obstacle[0]]))
                 node = obstacle[1]
             else:
-                node = next(each for each in self._predecessors[node] if each in self._waiting)
+                node = next(other for other in self._predecessors[node] if other in self._waiting)
         return min(pairs[visited[node] :], key=lambda pair: pair[0].operation.start - self._due[pair[1]])

@@ -11,7 +11,7 @@ as a node that both reads and writes.
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, field
 from enum import Enum
-from itertools import groupby
+from itertools import chain, groupby
 from typing import NamedTuple
 
 from faultlab.checker.consistency.graph import Cycle, Edge, Graph, read_edges, session_edges
@@ -20,7 +20,7 @@ from faultlab.checker.consistency.visibility import inversions
 
 
 class Guarantee(Enum):
-    """The value lists the shapes of the paths from a write to a read that must see it.
+    """A session guarantee. Its value lists the shapes of the paths from a write to a read that must see it.
 
     In `wr wr`, the operation in the middle is a cas.
     """
@@ -35,11 +35,11 @@ class _Session(NamedTuple):
     """Sets of writes, after one operation of a session."""
 
     required: int = 0
-    """The session's next read must see these."""
+    """The writes that the session's next read must see."""
     passed_on: int = 0
-    """Whoever sees the session's next write must see these."""
+    """The writes that a reader of the session's next write must see."""
     carried: int = 0
-    """Whoever sees this operation must see these."""
+    """The writes that a reader of this operation must see."""
 
 
 @dataclass(slots=True)
@@ -57,7 +57,7 @@ class _View:
     returned: int = 0
     """The writes that were read and are not yet in `known`."""
     hidden: dict[int, int] = field(default_factory=dict)
-    """For each of `returned`: the writes that it is newer than, as they were `known` when it was read."""
+    """Maps each write in `returned` to the writes that it is newer than: those `known` when it was read."""
 
 
 def check_sessions(guarantees: tuple[Guarantee, ...], history: History) -> None:
@@ -97,7 +97,9 @@ class _Check:
 
     def _requirements(self) -> Iterator[tuple[Read, int]]:
         """Yields each read with the writes of its key that it must see."""
-        own_writes, own_reads, pass_writes, pass_reads = (each in self._guarantees for each in Guarantee)
+        own_writes, own_reads, pass_writes, pass_reads = (
+            guarantee in self._guarantees for guarantee in Guarantee
+        )
         states: dict[Node, _Session] = {}
         newest: dict[tuple[Hashable, Hashable], int] = {}
         for node, _ in self._graph.walk(states, len(_Session._fields)):
@@ -122,6 +124,7 @@ class _Check:
             states[node] = _Session(required, passed_on, carried)
 
     def _may_return(self, view: _View, read: Read, required: int) -> bool:
+        """Returns whether the read's result fits the session's view of the register, and updates the view."""
         source, earlier = read.observed[0], self._graph.earlier[read.key]
         for number in self._graph.latest(read.key, required & ~view.known):
             view.overwritten |= earlier[number]
@@ -159,10 +162,14 @@ class _Check:
         """Returns one of `writes` that is the write `number` or a newer one."""
         earlier = self._graph.earlier[key]
         return min(
-            (each for each in members(writes) if each == number or earlier[each] >> number & 1), default=None
+            (write for write in members(writes) if write == number or earlier[write] >> number & 1),
+            default=None,
         )
 
     def _older(self, key: Key, old: int, new: int) -> list[Edge]:
+        """Returns the edges that show that the write `old` precedes the write `new`; none if they are the
+        same.
+        """
         if old == new:
             return []
         ends = key.writers[old], key.writers[new]
@@ -176,22 +183,25 @@ class _Check:
 
     def _obligation(self, writer: Node, read: Read) -> list[Edge]:
         """Returns the path by which one of the guarantees obliges the read to see the writer."""
-        for shape in (shape for guarantee in self._guarantees for shape in guarantee.value):
+        for shape in chain.from_iterable(guarantee.value for guarantee in self._guarantees):
+            # Walk the shape backwards from the read, keeping a path from each node that is reached.
             paths: dict[Node, list[Edge]] = {read.node: []}
             for kind in reversed(shape.split()):
-                passed: set[Node] = set()
-                paths = {
-                    edge.before: [edge, *path]
-                    for node, path in paths.items()
-                    for edge in (read_edges(node) if kind == "wr" else session_edges(node, passed))
-                }
+                visited: set[Node] = set()
+                longer_paths: dict[Node, list[Edge]] = {}
+                for node, path in paths.items():
+                    for edge in read_edges(node) if kind == "wr" else session_edges(node, visited):
+                        longer_paths[edge.before] = [edge, *path]
+                paths = longer_paths
             if writer in paths:
                 return paths[writer]
         raise AssertionError("every required write has a path of its guarantee's shape")
 
 
 def _version_order(key: Key) -> list[int] | None:
-    """Returns, for each write, those with a lower version; None if an effective write has no version."""
+    """Returns, for each write, the set of writes with a lower version; None if an effective write has no
+    version.
+    """
     versions = {
         read.observed[0]: read.node.operation.version
         for read in key.reads

@@ -29,7 +29,10 @@ def session_of(operation: Operation) -> int | str:
 
 
 def steps(operation: Operation) -> list[Step]:
-    """Returns the steps, without reads that got no answer. Raises HistoryError for a malformed value."""
+    """Returns an operation's reads and writes, without reads that got no response.
+
+    Raises HistoryError if malformed.
+    """
     if is_transaction(operation):
         return steps_of(operation, ("r", "w", "append"))
     f, value = operation.f, operation.value
@@ -54,11 +57,14 @@ def short(value: Any) -> str:
 
 
 def describe(operation: Operation) -> str:
-    """Returns, for example, `#7 session 2 at demo-1 read x = 5`."""
-    own = steps(operation)
-    words = [_VERBS.get(f, "changed {key}").format(key=key, value=short(value)) for f, key, value in own]
-    if len(words) > _MOST_STEPS:
-        words[_MOST_STEPS:] = [f"and {len(words) - _MOST_STEPS} more steps"]
+    """Describes an operation in one line, such as `#7 session 2 at demo-1 read x = 5`."""
+    operation_steps = steps(operation)
+    phrases = [
+        _VERBS.get(f, "changed {key}").format(key=key, value=short(value))
+        for f, key, value in operation_steps
+    ]
+    if len(phrases) > _MOST_STEPS:
+        phrases[_MOST_STEPS:] = [f"and {len(phrases) - _MOST_STEPS} more steps"]
     member = f" at {operation.last_member}" if operation.last_member else ""
     outcome = {"ok": "", "fail": " (failed)", "info": " (no answer)"}[operation.outcome]
-    return f"#{operation.index} session {session_of(operation)}{member} {', '.join(words)}{outcome}"
+    return f"#{operation.index} session {session_of(operation)}{member} {', '.join(phrases)}{outcome}"

@@ -46,7 +46,7 @@ def order_elements(graph: Graph, reads: Iterable[Read]) -> None:
 
 
 def inversions(key: Key, earlier: Sequence[int]) -> Iterator[Edge]:
-    """Yields the pairs of appends that some read lists against the order `earlier`."""
+    """Yields an edge for each pair of appends that a read lists in the opposite order to `earlier`."""
     for read in _distinct_lists(key.reads):
         later = read.elements
         for number in read.observed:
@@ -61,7 +61,9 @@ def longest_read(key: Key) -> Read:
 
 
 def unread_appends(longest: Read) -> list[Node]:
-    """Returns the transactions that took effect and appended to the list, but are not in what it observed."""
+    """Returns the transactions that took effect and appended to the list, but are missing from its longest
+    read.
+    """
     return [
         node
         for number, node in enumerate(longest.key.writers)

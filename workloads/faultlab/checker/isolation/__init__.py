@@ -2,7 +2,7 @@
 
 `transactions` indexes the steps by key. `lists` and `registers` infer what they can of each key's order of
 versions, `graph` turns that into dependencies, and `cycles` finds the shortest proofs. Where the order of
-versions stays open, `search` tries the possibilities. `words` puts a result into sentences.
+versions stays open, `search` tries the possibilities. `descriptions` explains a result.
 """
 
 from faultlab.checker.isolation.check import check_isolation

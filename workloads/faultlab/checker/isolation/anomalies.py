@@ -1,7 +1,7 @@
 """Turns findings and cycles, which hold numbers, into anomalies with operations, names and values."""
 
 from collections.abc import Sequence
-from itertools import pairwise, takewhile
+from itertools import chain, pairwise, product, takewhile
 from typing import Any, Final
 
 from faultlab.checker.consistency.steps import steps
@@ -34,7 +34,7 @@ _CYCLES: Final = {
     "G2-item": "cycle with anti-dependencies",
     "G-SI": _EVERY_ORDER,
 }
-"""What is true of every cycle of a class. `_everyday_name` has the names of particular ones."""
+"""A description that fits every cycle of each class. `_everyday_name` has the names of particular cycles."""
 
 
 def forbidden_by(finding: Finding) -> Level:
@@ -43,7 +43,10 @@ def forbidden_by(finding: Finding) -> Level:
 
 
 def of_finding(transactions: Transactions, finding: Finding) -> Anomaly:
-    """Describes a finding. A lost update gets a cycle: each transaction missed the other's write."""
+    """Builds the anomaly for a finding.
+
+    A lost update gets a cycle: each transaction missed the other's write.
+    """
     name, plain, _ = _FINDINGS[finding.name]
     cycle: tuple[Edge, ...] = ()
     if finding.name == "lost-update":
@@ -59,9 +62,10 @@ def of_finding(transactions: Transactions, finding: Finding) -> Anomaly:
 def of_cycle(
     transactions: Transactions, shape: Shape, cycle: Sequence[Link], others: Sequence[Sequence[Link]] = ()
 ) -> Anomaly:
-    """Describes a cycle, with those of the other cases if it rests on assumptions."""
-    numbers = dict.fromkeys(link.before for each in (cycle, *others) for link in each)
-    keys = {link.label.key.name for each in (cycle, *others) for link in each if link.label.key}
+    """Builds the anomaly for a cycle. If it rests on assumptions, `others` are the other cases' cycles."""
+    all_links = list(chain(cycle, *others))
+    numbers = dict.fromkeys(link.before for link in all_links)
+    keys = {link.label.key.name for link in all_links if link.label.key}
     return Anomaly(
         shape.name,
         _plain_name(transactions, shape, [cycle, *others]),
@@ -69,18 +73,25 @@ def of_cycle(
         tuple(map(transactions.operation, numbers)),
         _edges(transactions, cycle),
         keys.pop() if len(keys) == 1 else None,
-        other_cases=tuple(_edges(transactions, each) for each in others),
+        other_cases=tuple(_edges(transactions, other) for other in others),
     )
 
 
 def of_cases(transactions: Transactions, level: Level, cycles: list[list[Link]]) -> Anomaly:
-    """Describes a refutation by cases. It proves no more than that this level is not met, although the
-    cycles of some cases would be forbidden by a weaker one."""
-    cycle = max(cycles, key=lambda each: (shape_of(each).rule, shape_of(each).order, -len(each)))
-    bases = {shape_of(each).base for each in cycles}
+    """Builds the anomaly for a refutation by cases.
+
+    It proves only that this level is not met, even if a weaker level forbids the cycles of some cases.
+    """
+    cycle = max(cycles, key=lambda case: (shape_of(case).rule, shape_of(case).order, -len(case)))
+    bases = {shape_of(case).base for case in cycles}
     alike = len(bases) == 1 and len(cycles) < MOST_CASES
-    base = "G2-item" if level.rule == Rule.SERIAL else bases.pop() if alike else "G-SI"
-    others = [each for each in cycles if each is not cycle]
+    if level.rule == Rule.SERIAL:
+        base = "G2-item"
+    elif alike:
+        base = bases.pop()
+    else:
+        base = "G-SI"
+    others = [case for case in cycles if case is not cycle]
     return of_cycle(transactions, Shape(base, level.rule, level.order), cycle, others)
 
 
@@ -93,9 +104,9 @@ def _may_overlap(transactions: Transactions, one: int, other: int) -> bool:
 
 
 def _plain_name(transactions: Transactions, shape: Shape, cases: Sequence[Sequence[Link]]) -> str:
-    """An everyday name has to fit every case."""
+    """Returns the everyday name of an anomaly if one fits every case, and otherwise a general description."""
     names = {
-        _everyday_name(transactions, each) if shape_of(each).base == shape.base else None for each in cases
+        _everyday_name(transactions, case) if shape_of(case).base == shape.base else None for case in cases
     }
     if len(names) == 1 and len(cases) < MOST_CASES and (name := names.pop()):
         return name
@@ -104,8 +115,8 @@ def _plain_name(transactions: Transactions, shape: Shape, cases: Sequence[Sequen
 
 def _everyday_name(transactions: Transactions, cycle: Sequence[Link]) -> str | None:
     """Returns the name of Berenson et al. (1995) or of Sovran et al. (2011), if the cycle has their form."""
-    misses = [(cycle[at - 1].label, link) for at, link in enumerate(cycle) if link.label.kind == "rw"]
-    """Each rw, with the edge that leads to its reader."""
+    # Each rw edge, with the label of the edge that leads to its reader.
+    misses = [(cycle[index - 1].label, link) for index, link in enumerate(cycle) if link.label.kind == "rw"]
     missed_keys = {link.label.key for _, link in misses}
     if len(misses) == len(cycle):
         return "write skew" if len(missed_keys) > 1 else None
@@ -135,12 +146,12 @@ def _name_with_one_miss(
 
 def reread(transactions: Transactions, number: int, key: Key) -> bool:
     """Whether a transaction read different values of a key before it wrote any. It then lost no update."""
-    own = [(f, value) for f, name, value in steps(transactions.operation(number)) if name == key.name]
-    return len({freeze(value or None) for _, value in takewhile(lambda step: step[0] == "r", own)}) > 1
+    key_steps = [(f, value) for f, name, value in steps(transactions.operation(number)) if name == key.name]
+    return len({freeze(value or None) for _, value in takewhile(lambda step: step[0] == "r", key_steps)}) > 1
 
 
 def _edges(transactions: Transactions, cycle: Sequence[Link]) -> tuple[Edge, ...]:
-    edges = []
+    edges: list[Edge] = []
     for link in cycle:
         before, after = transactions.operation(link.before), transactions.operation(link.after)
         kind, reason, key = link.label
@@ -176,12 +187,13 @@ def _shows(key: Key, read: Any, written: Any) -> bool:
 
 
 def _write_and_its_read(key: Key, writes: list[Any], reads: list[Any]) -> tuple[Any, Any]:
-    """For a wr edge: the first read that shows one of the writes, and the last write that it shows."""
-    return next((write, read) for read in reads for write in reversed(writes) if _shows(key, read, write))
+    """Returns (write, read): the first read that shows one of the writes, and the last one that it shows."""
+    pairs = product(reads, reversed(writes))
+    return next((write, read) for read, write in pairs if _shows(key, read, write))
 
 
 def _read_and_missed_write(key: Key, reads: list[Any], writes: list[Any]) -> tuple[Any, Any]:
-    """For an rw edge: the first read that misses one of the writes, and that write."""
+    """Returns (read, write): the first read that misses one of the writes, and the write that it misses."""
     if key.function != "append":
         writes = writes[-1:]  # Others can see only a transaction's last write to a register.
     for read in reads:
@@ -192,14 +204,18 @@ def _read_and_missed_write(key: Key, reads: list[Any], writes: list[Any]) -> tup
 
 
 def _two_writes(link: Link, key: Key, firsts: list[Any], seconds: list[Any]) -> tuple[Any, Any]:
-    """For a ww edge: one write of the earlier transaction, and one of the later."""
+    """Returns the two values that make a ww edge: one of the earlier transaction, and one of the later."""
     if link.label.reason == "next":
         for read in (key.longest, *[read for _, read in key.strays]):
-            for first, second in pairwise(each for each in dict.fromkeys(read) if each in key.writer):
+            for first, second in pairwise(
+                element for element in dict.fromkeys(read) if element in key.writer
+            ):
                 if (key.writer[first], key.writer[second]) == (link.before, link.after):
                     return thaw(first), thaw(second)
     if link.label.reason == "unread":
-        listed = {*key.longest, *[element for _, read in key.strays for element in read]}
+        listed = set(key.longest)
+        for _, stray_read in key.strays:
+            listed.update(stray_read)
         firsts = [value for value in firsts if freeze(value) in listed]
         seconds = [value for value in seconds if freeze(value) not in listed]
     return firsts[-1], seconds[0 if key.function == "append" else -1]

@@ -27,7 +27,7 @@ from faultlab.history.operations import Operation
 _MOST_RESOLVED: Final = 200_000
 """Bounds the ways to match ambiguous reads with writes, times the number of transactions."""
 _SLACKS: Final = (30, 100)
-"""By how many places a transaction's line may come late, in the orders that are tried first."""
+"""How many lines late a transaction may be recorded, in the orders that are tried first."""
 _NO_TIMES: Final = (
     "the history has no invocations or no times, so nobody knows which transactions finished before others "
     "began; record both, or check a level without real time, such as serializable"
@@ -44,25 +44,25 @@ def check_isolation(
 ) -> IsolationResult:
     """Checks transactions of `["append", key, element]`, `["w", key, value]` and `["r", key, result]`.
 
-    `level` is one of `LEVELS`, or Elle's name for it. With `survey`, all other levels are decided too. The
+    `level` is one of `LEVELS`, or Elle's name for it. With `all_levels`, all others are decided too. The
     time limit bounds the search that registers and unread appends may need; all other work is linear.
     Raises UnknownModelError, and HistoryError for a malformed operation or an element that is appended twice.
     """
-    started, wanted = time.monotonic(), level_named(level)
-    return check_transactions(from_operations(operations), wanted, survey, started, time_limit_s)
+    started, required_level = time.monotonic(), level_named(level)
+    return check_transactions(from_operations(operations), required_level, survey, started, time_limit_s)
 
 
 def check_transactions(
     transactions: Transactions, level: Level, survey: bool, started: float, time_limit_s: float
 ) -> IsolationResult:
     """Like `check_isolation`. `started` is the value of `time.monotonic()` before the history was read."""
-    levels = [each for each in LEVELS.values() if survey or level.includes(each)]
+    levels = [other for other in LEVELS.values() if survey or level.includes(other)]
     judge = _Judge(transactions, time.monotonic() + time_limit_s)
     judge.decide(levels)
     verdict = judge.verdicts[level.name]
-    anomalies = sorted(judge.anomalies.values(), key=lambda each: list(LEVELS).index(each.level))
+    anomalies = sorted(judge.anomalies.values(), key=lambda anomaly: list(LEVELS).index(anomaly.level))
     if verdict == "invalid":
-        proof = next(each for each in anomalies if level.includes(LEVELS[each.level]))
+        proof = next(anomaly for anomaly in anomalies if level.includes(LEVELS[anomaly.level]))
         message = f"{proof.title}: {explain(proof)}"
     elif verdict == "unknown":
         message = judge.doubts[level.name]
@@ -77,13 +77,15 @@ def check_transactions(
         len(transactions),
         round((time.monotonic() - started) * 1000, 3),
         message,
-        {each.name: judge.verdicts[each.name] for each in levels},
+        {other.name: judge.verdicts[other.name] for other in levels},
         tuple(anomalies),
         {name: why for name, why in judge.doubts.items() if judge.verdicts[name] == "unknown"},
     )
 
 
 class _Judge:
+    """Decides isolation levels for one history, and collects the verdicts, the anomalies and the doubts."""
+
     def __init__(self, transactions: Transactions, deadline: float) -> None:
         self.transactions, self.deadline = transactions, deadline
         self.resolver = Resolver(transactions)
@@ -98,7 +100,7 @@ class _Judge:
         for finding in self.resolved.findings.values():
             # Such a transaction is internally inconsistent, which the same levels forbid.
             misnamed = finding.name == "lost-update" and any(
-                reread(self.transactions, each, finding.key) for each in finding.transactions
+                reread(self.transactions, number, finding.key) for number in finding.transactions
             )
             if top.includes(forbidden_by(finding)) and not misnamed:
                 self._keep(of_finding(self.transactions, finding))
@@ -116,9 +118,10 @@ class _Judge:
                 self.verdicts[level.name] = "invalid"
 
     def _violated(self, level: Level) -> bool:
-        return any(level.includes(LEVELS[each.level]) for each in self.anomalies.values())
+        return any(level.includes(LEVELS[anomaly.level]) for anomaly in self.anomalies.values())
 
     def _keep(self, *anomalies: Anomaly) -> None:
+        """Records the anomalies, keeping of each kind the one with the shortest cycle."""
         for anomaly in anomalies:
             kind = anomaly.name, anomaly.plain, anomaly.level
             if len(anomaly.cycle) < len(self.anomalies.setdefault(kind, anomaly).cycle):
@@ -133,7 +136,10 @@ class _Judge:
         return [of_cycle(self.transactions, shape, cycle) for shape, cycle in cycles.items()]
 
     def _decide(self, level: Level, share: float) -> list[Anomaly]:
-        """Returns the proofs against a level, or else sets its verdict. It gets a share of the time left."""
+        """Returns the anomalies that refute a level; if there are none, sets the level's verdict.
+
+        It may use the fraction `share` of the time that is left.
+        """
         now = time.monotonic()
         deadline = now + (self.deadline - now) * share
         try:
@@ -144,7 +150,7 @@ class _Judge:
             self.verdicts[level.name], self.doubts[level.name] = "unknown", str(doubt)
             return []
         if not proofs:
-            self.verdicts |= {name: "valid" for name, each in LEVELS.items() if level.includes(each)}
+            self.verdicts |= {name: "valid" for name, other in LEVELS.items() if level.includes(other)}
         return proofs
 
     def _refute(self, resolved: Resolved, level: Level, deadline: float) -> list[Anomaly]:
@@ -171,7 +177,7 @@ class _Judge:
         """Yields graphs that allow only some of this one's orders, and are far easier to search.
 
         Databases mostly keep to real time, at least for their writers, whatever they promise. Each choice
-        then affects only its neighbours in time. Without times, the order of lines or of sessions stands in.
+        then affects only its neighbours in time. Without times, the order of lines or of sessions is used.
         """
         transactions, resolved, level = self.transactions, graph.resolved, graph.level
         if level.order == Order.REAL_TIME:
@@ -180,7 +186,9 @@ class _Judge:
             yield Graph(transactions, resolved, level_of(Rule.SERIAL, level.order))  # needs no search
         if has_times(transactions):
             yield Graph(transactions, resolved, level_of(level.rule, Order.REAL_TIME), by_lines=True)
-            writers = {number for key in transactions.keys for number in key.writer.values()}
+            writers: set[int] = set()
+            for key in transactions.keys:
+                writers.update(key.writer.values())
             committed = [number for number in sorted(writers) if resolved.committed[number]]
             timeline = Timeline(committed, transactions.starts, transactions.ends)
             yield Graph(transactions, resolved, level, punctual=timeline)
@@ -206,9 +214,11 @@ class _Judge:
             if tried * len(self.transactions) > _MOST_RESOLVED or time.monotonic() > deadline:
                 raise doubt
             resolved = self.resolver.resolve(dict(zip(ambiguous, sources, strict=True)))
-            findings = [each for each in resolved.findings.values() if level.includes(forbidden_by(each))]
+            findings = [
+                finding for finding in resolved.findings.values() if level.includes(forbidden_by(finding))
+            ]
             try:
-                found = [of_finding(self.transactions, each) for each in findings[:1]]
+                found = [of_finding(self.transactions, finding) for finding in findings[:1]]
                 if not (found := found or self._refute(resolved, level, deadline)):
                     return []
                 proofs = proofs or found
@@ -220,7 +230,7 @@ class _Judge:
 
 
 def _finds_order(graph: Graph, deadline: float) -> bool:
-    """Searches for half of the time that is left. False proves nothing."""
+    """Returns whether an order is found within half of the time that is left. False proves nothing."""
     if graph.unordered():
         return False
     try:

@@ -26,7 +26,7 @@ from faultlab.history.reading import HistoryReader
 from faultlab.history.steps import has_steps
 
 MODELS: Final = {"list-append": "append", "rw-register": "w"}
-"""With the function by which each writes."""
+"""Maps each model of transactions to the function with which it writes."""
 DEFAULT: Final = "strictSerializable"
 """Elle's default, and what linearizability means for transactions."""
 _FIRST_EVENTS: Final = 10_000
@@ -73,22 +73,22 @@ def check_file(
     if level != ALL:
         return check_transactions(transactions, SPELLINGS[level], False, started, time_limit_s)
     deadline = time.monotonic() + time_limit_s
-    survey = check_transactions(transactions, LEVELS[DEFAULT], True, started, time_limit_s)
-    survey = with_related(survey, transactions, deadline)
+    result = check_transactions(transactions, LEVELS[DEFAULT], True, started, time_limit_s)
+    result = with_related(result, transactions, deadline)
     elapsed_ms = round((time.monotonic() - started) * 1000, 3)
-    return msgspec.structs.replace(survey, consistency=ALL, elapsed_ms=elapsed_ms)
+    return msgspec.structs.replace(result, consistency=ALL, elapsed_ms=elapsed_ms)
 
 
 def _of_transactions(events: Iterable[Event]) -> Iterator[Event]:
-    """Passes the events on, but gives up early on a history that does not begin with a transaction."""
-    stream, found, clients = iter(events), False, False
+    """Yields the events, but raises CheckerError early if the history does not begin with a transaction."""
+    stream, has_transaction, has_clients = iter(events), False, False
     for event in stream:
         yield event
         if event.process != NEMESIS:
-            found, clients = event.f == "txn" or has_steps(event.value), True
-            if found or event.type == "ok":
+            has_transaction, has_clients = event.f == "txn" or has_steps(event.value), True
+            if has_transaction or event.type == "ok":
                 break
-    if clients and not found:
+    if has_clients and not has_transaction:
         raise CheckerError(
             "this is not a history of transactions, so give --model (such as register), --consistency (such "
             "as causal), or both"
@@ -97,9 +97,9 @@ def _of_transactions(events: Iterable[Event]) -> Iterator[Event]:
 
 
 def lines(result: IsolationResult, asked: str | None = None) -> list[str]:
-    """The result as text: the verdict, for `all` a table of the levels, and the proofs.
+    """Returns the lines of a result: the verdict, for `all` a table of the levels, and the proofs.
 
-    `asked` is the level as the user spelled it, if they gave one.
+    `requested_level` is the level as the user spelled it, if they gave one.
     """
     text = [f"{result.result}: {result.message} ({result.consistency}, {result.elapsed_ms / 1000:.2f} s)"]
     if asked is None:
@@ -110,10 +110,10 @@ def lines(result: IsolationResult, asked: str | None = None) -> list[str]:
         text += ["", *_table(result)]
     for anomaly in result.anomalies:
         text += ["", f"{anomaly.title}, forbidden from {anomaly.level} on:", *draw(anomaly)]
-    if found := result.violation:
-        text += ["", f"{found.anomaly}, forbidden from {found.consistency} on:"]
-        text += drawing.draw(found.window, found.cycle, found.premises)
-        text += [] if found.cycle else [f"  {found.message}"]
+    if violation := result.violation:
+        text += ["", f"{violation.anomaly}, forbidden from {violation.consistency} on:"]
+        text += drawing.draw(violation.window, violation.cycle, violation.premises)
+        text += [] if violation.cycle else [f"  {violation.message}"]
     return text
 
 
@@ -122,9 +122,9 @@ def _table(result: IsolationResult) -> Iterator[str]:
     names[names.index(BELOW.name) + 1 : 0] = RELATED
     for name in names:
         verdict, level = result.levels[name], LEVELS.get(name, BELOW)
-        why = [each.title for each in result.anomalies if level.includes(LEVELS[each.level])]
+        reasons = [anomaly.title for anomaly in result.anomalies if level.includes(LEVELS[anomaly.level])]
         if verdict == "unknown":
-            why = ["as above" if result.doubts[name] == result.message else result.doubts[name]]
-        elif verdict == "invalid" and not why and result.violation:
-            why = [result.violation.anomaly or ""]
-        yield f"  {name:<32}{verdict:<9}{', '.join(dict.fromkeys(why))}".rstrip()
+            reasons = ["as above" if result.doubts[name] == result.message else result.doubts[name]]
+        elif verdict == "invalid" and not reasons and result.violation:
+            reasons = [result.violation.anomaly or ""]
+        yield f"  {name:<32}{verdict:<9}{', '.join(dict.fromkeys(reasons))}".rstrip()

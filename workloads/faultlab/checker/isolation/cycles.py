@@ -2,6 +2,7 @@
 
 from collections import deque
 from collections.abc import Container, Iterator, Sequence
+from itertools import chain
 from typing import Final, NamedTuple
 
 from faultlab.checker.isolation.graph import Graph, Label
@@ -34,15 +35,20 @@ class Shape(NamedTuple):
 
     @property
     def level(self) -> Level:
-        """The weakest level that forbids it."""
+        """The weakest level that forbids cycles of this class."""
         return level_of(self.rule, self.order)
 
 
 def shape_of(cycle: Sequence[Link]) -> Shape:
     """Classifies a cycle by the kinds of its edges."""
     kinds = [link.label.kind for link in cycle]
-    order = Order.REAL_TIME if "realtime" in kinds else Order.SESSION if "session" in kinds else Order.NONE
-    if any(kinds[place - 1] == kind == "rw" for place, kind in enumerate(kinds)):
+    if "realtime" in kinds:
+        order = Order.REAL_TIME
+    elif "session" in kinds:
+        order = Order.SESSION
+    else:
+        order = Order.NONE
+    if any(kinds[index - 1] == kind == "rw" for index, kind in enumerate(kinds)):
         return Shape("G2-item", Rule.SERIAL, order)
     if "rw" in kinds:
         return Shape("G-single" if kinds.count("rw") == 1 else "G-nonadjacent", Rule.SNAPSHOT, order)
@@ -57,7 +63,7 @@ def shape_of(cycle: Sequence[Link]) -> Shape:
 def shortest_cycles(graph: Graph, unordered: list[int]) -> dict[Shape, list[Link]]:
     """Returns the shortest cycle found of each class; at least one, if `unordered` is not empty."""
     components = sorted(_components(graph.successors, unordered), key=len)
-    labels = graph.labels(node for component in components for node in component)
+    labels = graph.labels(chain.from_iterable(components))
     found: dict[Shape, list[Link]] = {}
     visits = 0
     for component in components:
@@ -109,14 +115,17 @@ def links(graph: Graph, steps: list[tuple[int, Label | None]]) -> list[Link]:
     steps = [(node, label) for node, label in steps if node < graph.first_hub]
     while graph.shift:
         # A cycle that passes a transaction's start, and its commit only later, has a shortcut.
-        places = {node: place for place, (node, _) in enumerate(steps)}
+        positions = {node: position for position, (node, _) in enumerate(steps)}
         start = next(
-            (n for n, label in steps if label and n >= graph.shift and n - graph.shift in places), -1
+            (n for n, label in steps if label and n >= graph.shift and n - graph.shift in positions), -1
         )
         if start < 0:
             break
-        commit = places[start - graph.shift]
-        steps = [*(steps[commit:] + steps[:commit])[: (places[start] - commit) % len(steps)], (start, None)]
+        commit = positions[start - graph.shift]
+        steps = [
+            *(steps[commit:] + steps[:commit])[: (positions[start] - commit) % len(steps)],
+            (start, None),
+        ]
     leaving = [(node % graph.count, label) for node, label in steps if label]
     first = leaving.index(min(leaving, key=lambda step: graph.transactions.invocations[step[0]]))
     leaving = leaving[first:] + leaving[:first]

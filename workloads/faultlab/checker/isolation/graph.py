@@ -27,7 +27,10 @@ class Label(NamedTuple):
 
 
 class Bundle(NamedTuple):
-    """Edges between nodes, with the same label. Those from a start to its own commit have none."""
+    """Edges from `befores[i]` to `afters[i]` with one label.
+
+    Edges from a start to its own commit have no label.
+    """
 
     label: Label | None
     befores: Sequence[int]
@@ -35,7 +38,7 @@ class Bundle(NamedTuple):
 
 
 class Timeline(NamedTuple):
-    """Some transactions, and the times of all."""
+    """The numbers of some transactions, with the start and end times of all transactions."""
 
     members: list[int]
     starts: list[int]
@@ -43,7 +46,10 @@ class Timeline(NamedTuple):
 
 
 class Graph:
-    """Nodes are numbers: first the commits, numbered like their transactions, then the starts, then hubs."""
+    """The dependency graph of a history for one isolation level.
+
+    Nodes are numbers: first the commits, numbered like their transactions, then the starts, then the hubs.
+    """
 
     def __init__(
         self,
@@ -54,7 +60,7 @@ class Graph:
         by_lines: bool = False,
         punctual: Timeline | None = None,
     ) -> None:
-        """With `by_lines`, equal times are ordered as the lines of the history are.
+        """Builds the graph. With `by_lines`, equal times are ordered as the lines of the history are.
 
         The `punctual` transactions have to commit in the order of their times, whatever the level.
         """
@@ -164,22 +170,22 @@ class Graph:
         outcomes = self.transactions.outcomes
         finished = sorted([number for number in members if outcomes[number] == "ok"], key=ends.__getitem__)
         times = [ends[number] for number in finished]
-        passed = list(map(bisect_left, repeat(times), map(starts.__getitem__, members)))
-        """For each member, how many had finished when it began."""
-        cuts = sorted({0, *passed})
+        # For each member, how many members had finished when it began.
+        finished_counts = list(map(bisect_left, repeat(times), map(starts.__getitem__, members)))
+        cuts = sorted({0, *finished_counts})
         hubs = self._hubs(len(cuts) - 1)
         hub_at = dict(zip(cuts[1:], hubs, strict=True))
         entered = chain.from_iterable(map(repeat, hubs, map(int.__sub__, cuts[1:], cuts)))
-        followers = list(compress(members, passed))
+        followers = list(compress(members, finished_counts))
         nodes = followers if commits else self._starts(followers)
         self.bundles += [
             Bundle(label, finished[: cuts[-1]], list(entered)),
             Bundle(label, hubs[:-1], hubs[1:]),
-            Bundle(label, list(map(hub_at.__getitem__, filter(None, passed))), nodes),
+            Bundle(label, list(map(hub_at.__getitem__, filter(None, finished_counts))), nodes),
         ]
 
     def placing(self, first: Run, second: Run) -> Iterator[tuple[Kind, int, int]]:
-        """Yields the edges that put one run of a key's versions before another."""
+        """Yields the (kind, before, after) edges that put one run of a key's versions before another."""
         yield "ww", first.last, second.first + self.shift
         for reader in first.readers:
             yield "rw", reader + self.shift, second.first
@@ -201,12 +207,11 @@ class Graph:
         With `guess`, the loose versions of each key are ordered as their writers finished.
         """
         successors, degrees = self.successors, list(self._degrees)
-        guessed = [
-            (before, after)
-            for versions in (self.open_keys() if guess else ())
-            for runs in pairwise(run for run in versions.loose if run.first != versions.updater)
-            for _, before, after in self.placing(*runs)
-        ]
+        guessed: list[tuple[int, int]] = []
+        for versions in self.open_keys() if guess else ():
+            for runs in pairwise(run for run in versions.loose if run.first != versions.updater):
+                for _, before, after in self.placing(*runs):
+                    guessed.append((before, after))
         for before, after in guessed:
             successors[before].append(after)
             degrees[after] += 1
@@ -244,7 +249,9 @@ def has_equal_times(transactions: Transactions) -> bool:
 def _with_lines(
     transactions: Transactions, starts: list[int], ends: list[int]
 ) -> tuple[list[int], list[int]]:
-    """Makes all times distinct, by appending the number of the event."""
+    """Returns start and end times that are all distinct, with the event's number as the least significant
+    digit.
+    """
     scale = max(transactions.completions, default=0) + 1
     return (
         [time * scale + line for time, line in zip(starts, transactions.invocations, strict=True)],

@@ -11,13 +11,13 @@ class Rule(IntEnum):
     """Which cycles are forbidden. Each rule includes the ones before it."""
 
     WRITES = 0
-    """Those of ww."""
+    """Cycles of ww edges are forbidden."""
     FLOW = 1
-    """Those of ww and wr."""
+    """Cycles of ww and wr edges are forbidden."""
     SNAPSHOT = 2
-    """Those without two rw in a row."""
+    """Cycles without two rw edges in a row are forbidden."""
     SERIAL = 3
-    """All."""
+    """All cycles are forbidden."""
 
 
 class Order(IntEnum):
@@ -36,7 +36,10 @@ class Level(NamedTuple):
     order: Order
     question: str
     elle: tuple[str, ...] = ()
-    """Elle's names for it. Its repeatable read differs from serializable only where there are predicates."""
+    """Elle's names for the level.
+
+    Elle's repeatable read differs from serializable only where there are predicates.
+    """
 
     def includes(self, other: "Level") -> bool:
         """Whether every history that meets this level meets the other."""
@@ -106,8 +109,19 @@ _LEVELS: Final = (
     ),
 )  # fmt: skip
 LEVELS: Final[Mapping[str, Level]] = {level.name: level for level in _LEVELS}
-"""By name. Each comes after all the levels that it includes."""
-SPELLINGS: Final[Mapping[str, Level]] = {name: each for each in _LEVELS for name in (each.name, *each.elle)}
+"""The levels by name. Each comes after all the levels that it includes."""
+
+
+def _index_by_spelling() -> dict[str, Level]:
+    levels: dict[str, Level] = {}
+    for level in _LEVELS:
+        for name in (level.name, *level.elle):
+            levels[name] = level
+    return levels
+
+
+SPELLINGS: Final[Mapping[str, Level]] = _index_by_spelling()
+"""The levels by their own names and by Elle's."""
 
 
 def level_named(name: str) -> Level:

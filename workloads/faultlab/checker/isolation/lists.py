@@ -63,8 +63,10 @@ def _add_versions(
 
 
 def _check_elements(key: Key, resolved: Resolved, reads: list[_Read]) -> list[_Read]:
-    """Notes the elements that should not be there, and returns the reads without them."""
-    cleaned = []
+    """Records a finding for each element that should not be there, and returns the reads without such
+    elements.
+    """
+    cleaned: list[_Read] = []
     for number, read in reads:
         counts = Counter(read)
         for element, count in counts.items():
@@ -79,9 +81,12 @@ def _check_elements(key: Key, resolved: Resolved, reads: list[_Read]) -> list[_R
 
 
 def _diverged(key: Key, resolved: Resolved, reads: list[_Read], one: _Read, other: _Read) -> None:
-    """The list has no single order. Each read still orders the appends in it, unless they contradict."""
+    """Records that two reads of a list disagree on its order.
+
+    Each read still orders the appends in it, so those edges are added unless they contradict each other.
+    """
     resolved.note("incompatible-order", key, (one[0], other[0]), one[1], other[1])
-    neighbours = dict.fromkeys(pair for _, read in reads for pair in pairwise(read))
+    neighbours = dict.fromkeys(chain.from_iterable(pairwise(read) for _, read in reads))
     sorter: graphlib.TopologicalSorter[Hashable] = graphlib.TopologicalSorter()
     for first, second in neighbours:
         sorter.add(second, first)
@@ -94,15 +99,19 @@ def _diverged(key: Key, resolved: Resolved, reads: list[_Read], one: _Read, othe
 
 
 def _check_own_order(key: Key, resolved: Resolved, read: _Read) -> None:
-    places = {element: place for place, element in enumerate(read[1])}
+    """Records a finding if the read lists one transaction's appends in an order other than the one it made
+    them in.
+    """
+    positions = {element: position for position, element in enumerate(read[1])}
     for number, first, second in key.previous:
-        if second in places and places.get(first, len(places)) > places[second]:
+        if second in positions and positions.get(first, len(positions)) > positions[second]:
             resolved.note("reordered-appends", key, (read[0], number), second, first)
 
 
 def _check_intermediate(
     key: Key, resolved: Resolved, order: list[Hashable], readers: list[int], lengths: list[int]
 ) -> None:
+    """Records G1b if a read ends in the middle of another transaction's appends."""
     unfinished = {first for _, first, _ in key.previous}
     ends = {length for length, element in enumerate(order, start=1) if element in unfinished}
     if ends.isdisjoint(lengths):

@@ -1,6 +1,7 @@
-"""What `--consistency` may say, and the nearest model where it says something else.
+"""The values that `--consistency` accepts, and the nearest model to suggest for other values.
 
-Elle's names are those of its `consistency_model.clj`. One is accepted only if a level here means the same.
+Elle's names are those of its `consistency_model.clj`. Such a name is accepted only if a level here means the
+same.
 """
 
 from difflib import get_close_matches
@@ -24,7 +25,7 @@ _NEAREST: Final = {
     **dict.fromkeys(_WEAKER_THAN_SNAPSHOTS, "snapshotIsolation, which is stronger"),
     **dict.fromkeys(("update-serializable", "PL-3U", "view-serializable", "1SR"), "serializable"),
 }
-"""For Elle's models that are not decided here."""
+"""Maps each of Elle's models that is not checked here to the nearest one that is."""
 _KNOWN: Final = ("linearizable", *CONSISTENCY_MODELS, *SPELLINGS, ALL)
 
 
@@ -35,7 +36,7 @@ def known_name(name: str) -> str:
         return name
     if name in _NEAREST:
         raise UnknownModelError(f"Elle's {name} is not checked here; the nearest is {_NEAREST[name]}")
-    by_lower_case = {each.lower(): each for each in _KNOWN}
+    by_lower_case = {known.lower(): known for known in _KNOWN}
     close = get_close_matches(name.lower(), by_lower_case, n=1, cutoff=0.75)
     guess = f" (did you mean {by_lower_case[close[0]]}?)" if close else ""
     raise UnknownModelError(

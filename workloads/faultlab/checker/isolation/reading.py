@@ -1,7 +1,7 @@
 """Indexes a file of transactions without making events and operations of it, which is several times faster.
 
 It takes only the regular case: JSON lines with whole numbers or strings as keys and values. For anything
-else, malformed histories included, it gives up, and the general reader starts again and has the last word.
+else, malformed histories included, it gives up, and the general reader starts again and decides.
 """
 
 from functools import cache
@@ -41,14 +41,14 @@ def is_too_long(path: Path) -> bool:
     """
     if not path.is_file():
         return False
-    most = limits.MAX_EVENTS_IN_MEMORY
+    max_events = limits.MAX_EVENTS_IN_MEMORY
     try:
         with open_plain(path) as stream:
-            if next(islice(numbered_lines(stream), most, None), None) is None:
+            if next(islice(numbered_lines(stream), max_events, None), None) is None:
                 return False
         decode = msgspec.json.Decoder(_Process).decode
         with open_plain(path) as stream:
-            for _, text in islice(numbered_lines(stream), most + 1):
+            for _, text in islice(numbered_lines(stream), max_events + 1):
                 decode(text)
     except (msgspec.DecodeError, HistoryError, ValueError, RecursionError, *DAMAGED):
         return False
@@ -64,9 +64,9 @@ def read_regular(path: Path) -> Transactions | None:
     except (msgspec.DecodeError, HistoryError, LookupError, TypeError, ValueError, RecursionError, *DAMAGED):
         return None
     keys = transactions.keys
-    listed = any(key.function == "w" and (key.readers or key.strays) for key in keys)
+    has_list_in_register = any(key.function == "w" and (key.readers or key.strays) for key in keys)
     two_spellings = len({key.name for key in keys}) < len(keys)
-    return None if listed or two_spellings else transactions
+    return None if has_list_in_register or two_spellings else transactions
 
 
 def _read(path: Path) -> Transactions:
@@ -75,21 +75,21 @@ def _read(path: Path) -> Transactions:
     @cache
     def operation(number: int) -> Operation:
         events = [_event(text) for text in texts[number] if text]
-        index, completion = found.invocations[number], found.completions[number]
+        index, completion = transactions.invocations[number], transactions.completions[number]
         return msgspec.structs.replace(
             pair_events(events)[0], index=index, completion=completion if len(events) > 1 else None
         )
 
     def add(index: int, invoke: _Line, number: int, ending: _Line) -> None:
         outcome = "info" if ending is invoke else ending.type
-        found.add(outcome, ending.value if outcome == "ok" else invoke.value)
-        found.sessions.append(invoke.process if invoke.session is None else invoke.session)
-        found.starts.append(invoke.time)
-        found.ends.append(invoke.time if outcome == "info" else ending.time)
-        found.invocations.append(index)
-        found.completions.append(number)
+        transactions.add(outcome, ending.value if outcome == "ok" else invoke.value)
+        transactions.sessions.append(invoke.process if invoke.session is None else invoke.session)
+        transactions.starts.append(invoke.time)
+        transactions.ends.append(invoke.time if outcome == "info" else ending.time)
+        transactions.invocations.append(index)
+        transactions.completions.append(number)
 
-    found, decode = Transactions(operation), msgspec.json.Decoder(_Line).decode
+    transactions, decode = Transactions(operation), msgspec.json.Decoder(_Line).decode
     opened: dict[int, tuple[int, _Line, bytes]] = {}
     earliest: dict[int, int] = {}
     with open_plain(path) as stream:
@@ -115,7 +115,7 @@ def _read(path: Path) -> Transactions:
     for index, invoke, first in opened.values():
         texts.append((first, None))
         add(index, invoke, index, invoke)
-    return found
+    return transactions
 
 
 def _event(text: bytes) -> Event:

@@ -25,7 +25,7 @@ def sources(key: Key) -> Iterator[tuple[Read, list[int]]]:
         if value in key.writer:
             writers += dict.fromkeys([key.writer[value], *key.repeated.get(value, ())])
         if len(writers) > 1:
-            good = [each for each in writers if each != number and (each, value) not in overwritten]
+            good = [writer for writer in writers if writer != number and (writer, value) not in overwritten]
             writers = good or writers[:1]
         yield (key.name, number, value), writers
 
@@ -71,7 +71,9 @@ def resolve_register(key: Key, resolved: Resolved, source_of: Mapping[Read, int]
             last = successor[last]
         return Run(first, last, readers.get(last, []))
 
-    writers = {*key.writer.values(), *[number for each in key.repeated.values() for number in each]}
+    writers = set(key.writer.values())
+    for further_writers in key.repeated.values():
+        writers.update(further_writers)
     blind = sorted(writers.difference(number for number, _ in updates))
     loose = [run_from(number) for number in blind if resolved.committed[number]]
     resolved.versions.append(Versions(key, wr, rw, Pairs([], []), run_from(INITIAL), loose))

@@ -1,4 +1,4 @@
-"""Adds the levels of Plume and AWDIT, which `faultlab.checker.consistency` decides, to a survey.
+"""Adds the levels of Plume and AWDIT, which `faultlab.checker.consistency` decides, to a check of all levels.
 
 They include session order, and lie in a chain between `strong-session-read-committed` and
 `strongSessionSnapshotIsolation` (Biswas and Enea 2019), so most histories need no further work.
@@ -20,27 +20,29 @@ from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
 
 RELATED: Final = ("readCommitted", "readAtomic", "causal")
-"""Each includes those before it."""
+"""The levels that are added. Each includes the ones before it."""
 BELOW: Final = LEVELS["strong-session-read-committed"]
 _ABOVE: Final = LEVELS["strongSessionSnapshotIsolation"]
 
 
 def with_related(survey: IsolationResult, transactions: Transactions, deadline: float) -> IsolationResult:
-    """Returns the survey with verdicts on `RELATED`. `deadline` is a value of `time.monotonic()`."""
+    """Returns the result with verdicts on `RELATED` added. `deadline` is a value of `time.monotonic()`."""
     levels, doubts = dict(survey.levels), dict(survey.doubts)
     if levels[_ABOVE.name] == "valid" or levels[BELOW.name] == "invalid":
         levels |= dict.fromkeys(RELATED, levels[_ABOVE.name])
         return msgspec.structs.replace(survey, levels=levels)
     operations = sorted(map(transactions.operation, range(len(transactions))), key=attrgetter("index"))
-    for place, name in enumerate(RELATED):
-        found = _check(operations, name, deadline)
-        if found.result == "invalid":
-            stronger = [each.name for each in LEVELS.values() if each.includes(_ABOVE)]
-            levels |= dict.fromkeys((*RELATED[place:], *stronger), found.result)
-            message = survey.message if survey.result == "invalid" else found.message
-            survey = msgspec.structs.replace(survey, result="invalid", message=message, violation=found)
+    for index, name in enumerate(RELATED):
+        related_result = _check(operations, name, deadline)
+        if related_result.result == "invalid":
+            stronger = [level.name for level in LEVELS.values() if level.includes(_ABOVE)]
+            levels |= dict.fromkeys((*RELATED[index:], *stronger), related_result.result)
+            message = survey.message if survey.result == "invalid" else related_result.message
+            survey = msgspec.structs.replace(
+                survey, result="invalid", message=message, violation=related_result
+            )
             break
-        levels[name], doubts[name] = found.result, found.message
+        levels[name], doubts[name] = related_result.result, related_result.message
     doubts = {name: why for name, why in doubts.items() if levels[name] == "unknown"}
     return msgspec.structs.replace(survey, levels=levels, doubts=doubts)
 

@@ -15,7 +15,11 @@ from faultlab.checker.values import in_json, thaw
 
 
 class Resolver:
-    """Raises HistoryError for a read of a list that returned no list, and an element appended twice."""
+    """Matches the reads of a history with its writes.
+
+    The constructor raises HistoryError for a read of a list that returned no list, and for an element that
+    was appended twice.
+    """
 
     def __init__(self, transactions: Transactions) -> None:
         self._transactions = transactions
@@ -52,7 +56,10 @@ class Resolver:
                 raise refuse(self._transactions.operation(number), why)
 
     def resolve(self, chosen: Mapping[Read, int]) -> Resolved:
-        """`chosen` has sources for ambiguous reads; those without one are left out."""
+        """Returns the history with its reads matched.
+
+        `chosen` gives sources for ambiguous reads; the others are left out.
+        """
         outcomes = self._transactions.outcomes
         source_of = {**self._source_of, **chosen} if chosen else self._source_of
         resolved = Resolved([outcome == "ok" for outcome in outcomes])

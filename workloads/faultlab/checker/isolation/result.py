@@ -1,4 +1,4 @@
-"""The result of an isolation check, as data. `words` makes sentences of it."""
+"""The result of an isolation check, as data. `descriptions` turns it into sentences."""
 
 from typing import Any, Literal
 
@@ -48,7 +48,10 @@ class Anomaly(msgspec.Struct, frozen=True, rename="camel"):
     level: str
     """The weakest level that forbids it."""
     transactions: tuple[Operation, ...]
-    """Those of the cycle first, in its order. Without a cycle: the reader first."""
+    """The transactions involved: first those of the cycle, in its order.
+
+    Without a cycle, the reader is first.
+    """
     cycle: tuple[Edge, ...] = ()
     key: str | None = None
     """Set if the anomaly is about one key."""
@@ -67,7 +70,7 @@ class Anomaly(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class IsolationResult(msgspec.Struct, frozen=True, rename="camel"):
-    """The verdict on one level, with what became known of the others."""
+    """The verdict on one isolation level, and the verdicts on other levels that were decided with it."""
 
     result: Verdict
     consistency: str
@@ -79,11 +82,13 @@ class IsolationResult(msgspec.Struct, frozen=True, rename="camel"):
     elapsed_ms: float
     message: str
     levels: dict[str, Verdict]
-    """The verdict on this level and those that it includes; after a survey, on all."""
+    """The verdicts on this level and those that it includes, or on all levels if all were checked."""
     anomalies: tuple[Anomaly, ...] = ()
     """The shortest example found of each kind that one of `levels` forbids, those of weaker levels first."""
     doubts: dict[str, str] = {}
-    """For each of `levels` that is unknown, why."""
+    """The reason for each verdict in `levels` that is unknown."""
     violation: ConsistencyResult | None = None
-    """For `all`: the proof against the weakest of `readCommitted`, `readAtomic` and `causal` that is broken,
-    unless a weaker level is broken too."""
+    """The proof against the weakest of `readCommitted`, `readAtomic` and `causal` that is broken.
+
+    It is set only for `all`, and only if no weaker level is broken too.
+    """

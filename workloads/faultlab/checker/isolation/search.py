@@ -12,7 +12,7 @@ import time
 from collections import Counter, deque
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from itertools import count, pairwise
+from itertools import chain, count, pairwise
 from typing import Final, NamedTuple
 
 from faultlab.checker.consistency.result import Undecided
@@ -33,7 +33,7 @@ _Cycle = list[tuple[int, Label | None]]
 
 class _Conflict(NamedTuple):
     decisions: frozenset[int]
-    """The numbers of the decisions that cannot all stand. None at all: the history is invalid."""
+    """The numbers of the decisions that contradict each other. If there are none, the history is invalid."""
     cycles: tuple[_Cycle, ...]
 
 
@@ -54,17 +54,18 @@ def refute(graph: Graph, deadline: float) -> list[list[Link]]:
     The graph must have no cycle, and is not fit for further use.
     """
     cycles = _Search(graph, deadline).run()
-    labels = graph.labels(node for cycle in cycles for node, _ in cycle) if cycles else {}
-    return [
-        links(
-            graph,
-            [
-                (node, label or labels[node][graph.successors[node].index(after)])
-                for (node, label), (after, _) in pairwise([*cycle, cycle[0]])
-            ],
-        )
-        for cycle in cycles
-    ]
+    if not cycles:
+        return []
+    labels = graph.labels(node for node, _ in chain.from_iterable(cycles))
+    refutation: list[list[Link]] = []
+    for cycle in cycles:
+        # An edge that the search did not add has its label in the graph.
+        labelled: _Cycle = [
+            (node, label or labels[node][graph.successors[node].index(after)])
+            for (node, label), (after, _) in pairwise([*cycle, cycle[0]])
+        ]
+        refutation.append(links(graph, labelled))
+    return refutation
 
 
 class _Search:
@@ -72,33 +73,36 @@ class _Search:
         self.graph, self.deadline = graph, deadline
         self.order = _likely_order(graph)
         self.places = [0] * graph.size
-        for place, node in enumerate(self.order):
-            self.places[node] = place
+        for position, node in enumerate(self.order):
+            self.places[node] = position
         self.numbers = count()
         self.decisions: dict[int, list[_Choice]] = {}
-        """Each decision that stands, followed by the choices that it has forced."""
+        """Each decision that is still in force, followed by the choices that it has forced."""
         self.added: dict[tuple[int, int], list[tuple[Label, _Choice]]] = {}
         """The edges that the graph did not have, with the choices that need them."""
 
     def run(self) -> tuple[_Cycle, ...]:
-        keys, places = self.graph.open_keys(), self.places
+        """Returns the cycles that refute every order of the versions, or none if an order is found."""
+        keys, positions = self.graph.open_keys(), self.places
         while True:
-            overlaps = [
-                (versions.key, *runs)
-                for versions in keys
-                for runs in pairwise(sorted(versions.loose, key=lambda run: places[run.first]))
-                if not self._holds(*runs)
-            ]
+            overlaps: list[tuple[Key, Run, Run]] = []
+            for versions in keys:
+                for first, second in pairwise(sorted(versions.loose, key=lambda run: positions[run.first])):
+                    if not self._holds(first, second):
+                        overlaps.append((versions.key, first, second))
             if not overlaps:
                 return ()
-            for key, *runs in sorted(overlaps, key=lambda overlap: places[overlap[2].first]):
-                first, second = sorted(runs, key=lambda run: places[run.first])
+            for key, *runs in sorted(overlaps, key=lambda overlap: positions[overlap[2].first]):
+                first, second = sorted(runs, key=lambda run: positions[run.first])
                 if not self._holds(first, second) and (cycles := self._decide(key, first, second)):
                     return cycles
 
     def _holds(self, first: Run, second: Run) -> bool:
-        places = self.places
-        return all(places[before] < places[after] for _, before, after in self.graph.placing(first, second))
+        """Returns whether the current order already has `first` entirely before `second`."""
+        positions = self.places
+        return all(
+            positions[before] < positions[after] for _, before, after in self.graph.placing(first, second)
+        )
 
     def _decide(self, key: Key, first: Run, second: Run) -> tuple[_Cycle, ...]:
         """Puts one run first, and settles the conflicts that follow. Returns cycles if there is no order."""
@@ -113,8 +117,8 @@ class _Search:
                 return conflict.cycles
             latest = max(conflict.decisions)
             wrong, *forced = self.decisions.pop(latest)
-            for each in (choice, wrong, *forced):
-                self._retract(each)
+            for undone in (choice, wrong, *forced):
+                self._retract(undone)
             cause = _Conflict(conflict.decisions - {latest}, conflict.cycles)
             opposite = _Choice(wrong.key, wrong.second, wrong.first, cause)
             for decision in cause.decisions:
@@ -139,7 +143,7 @@ class _Search:
     def _retract(self, choice: _Choice) -> None:
         """Removes the edges that only this choice needs. The order stays valid."""
         for before, after in dict.fromkeys(choice.edges):
-            if others := [each for each in self.added.pop((before, after)) if each[1] is not choice]:
+            if others := [need for need in self.added.pop((before, after)) if need[1] is not choice]:
                 self.added[before, after] = others
             else:
                 self.graph.successors[before].remove(after)
@@ -147,8 +151,8 @@ class _Search:
 
     def _reorder(self, before: int, after: int) -> list[int]:
         """Moves `after` and what follows from it behind `before`, or returns a path between the two."""
-        places, successors = self.places, self.graph.successors
-        low, high = places[after], places[before]
+        positions, successors = self.places, self.graph.successors
+        low, high = positions[after], positions[before]
         parents = {after: after}
         # Edges that rest on no decision come first: the fewer a conflict names, the further it jumps back.
         queue, later = deque([after]), deque[tuple[int, int]]()
@@ -161,7 +165,7 @@ class _Search:
                 continue
             node = queue.popleft()
             for other in successors[node]:
-                if places[other] > high or other in parents:
+                if positions[other] > high or other in parents:
                     continue
                 if (added := self.added.get((node, other))) and added[0][1].cause.decisions:
                     later.append((node, other))
@@ -174,16 +178,16 @@ class _Search:
                 path.append(parents[path[-1]])
             return path[::-1]
         self.order[low : high + 1] = moved = sorted(self.order[low : high + 1], key=parents.__contains__)
-        for place, node in enumerate(moved, start=low):
-            places[node] = place
+        for position, node in enumerate(moved, start=low):
+            positions[node] = position
         return []
 
     def _conflict(self, path: list[int]) -> _Conflict:
         edges = pairwise([*path, path[0]])
         added = [self.added[edge][0] if edge in self.added else None for edge in edges]
-        causes = [each[1].cause for each in added if each]
-        cycles = [[(node, each[0] if each else None) for node, each in zip(path, added, strict=True)]]
-        for cycle in (cycle for cause in causes for cycle in cause.cycles):
+        causes = [origin[1].cause for origin in added if origin]
+        cycles = [[(node, origin[0] if origin else None) for node, origin in zip(path, added, strict=True)]]
+        for cycle in chain.from_iterable(cause.cycles for cause in causes):
             if len(cycles) < MOST_CASES and cycle not in cycles:
                 cycles.append(cycle)
         return _Conflict(frozenset[int]().union(*[cause.decisions for cause in causes]), tuple(cycles))
@@ -192,9 +196,9 @@ class _Search:
 def _likely_order(graph: Graph) -> list[int]:
     """Returns a topological order that is close to the order in time, so that few versions overlap."""
     ranks = list(_ranks(graph))
-    degrees = Counter(after for afters in graph.successors for after in afters)
+    degrees = Counter(chain.from_iterable(graph.successors))
     ready = sorted((rank, node) for node, rank in enumerate(ranks) if node not in degrees)
-    order = []
+    order: list[int] = []
     while ready:
         order.append(node := heapq.heappop(ready)[1])
         for after in graph.successors[node]:

@@ -5,6 +5,7 @@ is a prefix of the longest read, so memory grows with the number of steps and no
 """
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
+from itertools import chain
 from typing import Any, Final, NamedTuple
 
 from faultlab.checker.consistency.steps import Step, is_transaction, session_of, steps
@@ -39,12 +40,12 @@ class Key:
         self.function = ""
         """`append`, `w`, or empty if nobody tried to write."""
         self.writer: dict[Hashable, int] = {}
-        """By value, without the transactions that failed."""
+        """Maps each value to the first transaction that wrote it, among those that did not fail."""
         self.failed: dict[Hashable, int] = {}
         self.repeated: dict[Hashable, list[int]] = {}
         """The further writers of values that are not unique."""
         self.previous: list[tuple[int, Hashable, Hashable]] = []
-        """A transaction, and two values that it wrote one after the other."""
+        """Triples of a transaction and two values that it wrote one after the other."""
         self.updates: list[tuple[int, Hashable]] = []
         """The transactions that read and then wrote, with the value or last element that they read."""
         self.longest: list[Hashable] = []
@@ -78,10 +79,10 @@ class Transactions:
         self.sessions: list[int | str] = []
         self.starts: list[int] = []
         self.ends: list[int] = []
-        """In nanoseconds, like `starts`. Without an answer, the start."""
+        """The end times in nanoseconds, like `starts`. A transaction without a response ends at its start."""
         self.invocations: list[int] = []
         self.completions: list[int] = []
-        """Numbers of events, like `invocations`. They order equal times."""
+        """The completions' event numbers, as `invocations` has the invocations'. They order equal times."""
         self.widened: dict[int, tuple[int, int]] = {}
         """See `Operation.widened`; only where the clocks were uncertain."""
         self.internal: Finding | None = None
@@ -109,7 +110,9 @@ class Transactions:
                     self._read_again(key, number, value)
                     continue
                 key.user, key.own, key.seen = number, None, value
-                if type(value) is list and value == key.longest:  # the common case of `_record`, for speed
+                if (
+                    type(value) is list and value == key.longest
+                ):  # the common case of `_record_read`, for speed
                     key.readers.append(number)
                     key.lengths.append(len(value))
                 else:
@@ -134,6 +137,10 @@ class Transactions:
                 key.writer[value] = number
 
     def _declare(self, key: Key, number: int, f: str) -> None:
+        """Notes whether the key is a register or a list.
+
+        Raises HistoryError if it was already used as the other.
+        """
         if key.function:
             why = f"{key.name} is both written and appended to; use each key as a register or as a list"
             raise refuse(self.operation(number), why)
@@ -147,16 +154,18 @@ class Transactions:
             if type(value) is not list:
                 key.scalars.append((number, value))
                 return
-            mine = len(own)
-            if own and value[-mine:] != own:
+            own_count = len(own)
+            if own and value[-own_count:] != own:
                 self._contradiction(key, number, value, own)
                 appended = set(own)
-                mine = next((n for n, each in enumerate(reversed(value)) if each not in appended), len(value))
+                own_count = next(
+                    (n for n, element in enumerate(reversed(value)) if element not in appended), len(value)
+                )
             elif seen is _UNREAD:
-                key.seen = value[:-mine]
+                key.seen = value[:-own_count]
             elif type(seen := seen or []) is list and value != seen + own:
                 self._contradiction(key, number, value, seen + own)
-            _record(key, number, value, mine)
+            _record(key, number, value, own_count)
         elif value != (expected := own[-1] if own else seen):
             self._contradiction(key, number, value, expected)
             if value not in own:
@@ -169,7 +178,7 @@ class Transactions:
 
 
 def _record(key: Key, number: int, value: Any, mine: int) -> None:
-    """Records a read, whose last `mine` elements are its own transaction's."""
+    """Records a read, whose last `own_count` elements were appended by its own transaction."""
     if type(value) is not list:
         key.scalars.append((number, value))
         return
@@ -185,12 +194,15 @@ def _record(key: Key, number: int, value: Any, mine: int) -> None:
 
 def from_operations(operations: Iterable[Operation]) -> Transactions:
     """Indexes operations; a plain read, write or append is a transaction of one step. Raises HistoryError."""
-    ordered = sorted(operations, key=lambda each: each.start if each.end is None else each.end)
+    ordered = sorted(operations, key=lambda op: op.start if op.end is None else op.end)
     transactions = Transactions(ordered.__getitem__)
     all_steps = [_steps(operation) for operation in ordered]
-    registers = {name for own in all_steps for f, name, _ in own if f == "w"}
-    for number, (operation, own) in enumerate(zip(ordered, all_steps, strict=True)):
-        frozen = [(f, name, _frozen(value, f == "r" and name not in registers)) for f, name, value in own]
+    registers = {name for f, name, _ in chain.from_iterable(all_steps) if f == "w"}
+    for number, (operation, operation_steps) in enumerate(zip(ordered, all_steps, strict=True)):
+        frozen = [
+            (f, name, _frozen(value, f == "r" and name not in registers))
+            for f, name, value in operation_steps
+        ]
         transactions.add(operation.outcome, frozen)
         transactions.sessions.append(session_of(operation))
         transactions.starts.append(operation.start)
@@ -203,7 +215,8 @@ def from_operations(operations: Iterable[Operation]) -> Transactions:
 
 
 def _steps(operation: Operation) -> Sequence[Step]:
-    own = steps(operation)
+    """Returns an operation's steps. Raises HistoryError if isolation levels cannot be checked on them."""
+    operation_steps = steps(operation)
     if (
         operation.outcome == "ok"
         and operation.result is None
@@ -212,10 +225,10 @@ def _steps(operation: Operation) -> Sequence[Step]:
     ):
         why = "it succeeded, but its completion has no value; repeat the steps there, with what each read saw"
         raise HistoryError(f"{operation.describe()}: {why}", operation.completion)
-    if operation.f == "cas" or any(f not in ("r", "w", "append") for f, _, _ in own):
+    if operation.f == "cas" or any(f not in ("r", "w", "append") for f, _, _ in operation_steps):
         why = f"isolation levels are about reads, writes and appends, not {operation.f}"
         raise refuse(operation, f"{why}; check sequential or linearizable")
-    return own
+    return operation_steps
 
 
 def _frozen(value: Any, may_be_list: bool) -> Any:

@@ -14,11 +14,11 @@ class Run(NamedTuple):
     last: int
     """The writer of the last version, as `first` is of the first; -1 for the initial state."""
     readers: list[int]
-    """Those who read the last version."""
+    """The transactions that read the last version."""
 
 
 class Pairs(NamedTuple):
-    """Edges from each of `befores` to the entry of `afters` at the same place. Loops mean nothing."""
+    """Edges from each of `befores` to the entry of `afters` at the same index. Self-loops are ignored."""
 
     befores: list[int]
     afters: list[int]
@@ -32,13 +32,16 @@ class Versions:
     wr: Pairs
     rw: Pairs
     ww: Pairs
-    """Between neighbours in a list."""
+    """The edges between neighbouring elements of a list."""
     start: Run
     """The versions from the initial state on, as far as their order is known."""
     loose: list[Run]
     """The other versions. They come after `start`, in an order that no read shows."""
     updater: int = -1
-    """For a list: the one of `loose` that read all of `start` before it appended, and so has to be first."""
+    """The transaction of `loose` that read all of `start` before it appended, and so has to be first.
+
+    It is -1 if there is none, or the key is no list.
+    """
 
 
 @dataclass(slots=True)
@@ -46,10 +49,10 @@ class Resolved:
     """A history whose reads have been matched with writes."""
 
     committed: list[bool]
-    """For each transaction, whether it was acknowledged or somebody read one of its writes."""
+    """Whether each transaction was acknowledged, or somebody read one of its writes."""
     versions: list[Versions] = field(default_factory=list)
     findings: dict[str, Finding] = field(default_factory=dict)
-    """The first of each name."""
+    """The first finding of each name."""
 
     def note(self, name: str, key: Key, transactions: tuple[int, ...], *values: object) -> None:
         """Keeps a finding if it is the first of its name."""

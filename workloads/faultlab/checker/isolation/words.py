@@ -1,4 +1,4 @@
-"""Puts anomalies into sentences, and draws them for a terminal."""
+"""Describes anomalies in sentences, and draws them for a terminal."""
 
 from typing import Final
 
@@ -58,7 +58,7 @@ def reason(edge: Edge) -> str:
 def explain(anomaly: Anomaly) -> str:
     """Returns the proof in one sentence, without the anomaly's title and without a full stop."""
     if not anomaly.cycle:
-        reader, other = (f"#{anomaly.transactions[place].index}" for place in (0, -1))
+        reader, other = (f"#{anomaly.transactions[position].index}" for position in (0, -1))
         values = map(short, anomaly.values)
         text = _FINDINGS[anomaly.plain].format(*values, reader=reader, other=other, key=anomaly.key)
     elif len(anomaly.cycle) > _MOST_EDGES:
@@ -83,7 +83,10 @@ def as_dependencies(anomaly: Anomaly) -> tuple[Dependency, ...]:
 
 
 def _caption(edge: Edge) -> str:
-    """The kind comes first, because an anomaly is named after the kinds of its edges."""
+    """Returns an edge's kind and its explanation.
+
+    The kind is first, because anomalies are named after the kinds.
+    """
     other_case = " (the opposite also leads to a cycle)" if edge.reason == "assumed" else ""
     return f"{_KINDS[edge.kind]}: {reason(edge)}{other_case}"
 
@@ -95,8 +98,8 @@ def draw(anomaly: Anomaly) -> list[str]:
         skipped = cycle[_MOST_DRAWN - 2 : -1]
         why = f"... and so on, through {len(skipped) - 1:,} more transactions (all of them with --json)"
         cycle = (*cycle[: _MOST_DRAWN - 2], msgspec.structs.replace(skipped[0], why=why), cycle[-1])
-        hidden = {each.before for each in skipped[1:]}
-        transactions = tuple(each for each in transactions if each.index not in hidden)
+        hidden = {dependency.before for dependency in skipped[1:]}
+        transactions = tuple(transaction for transaction in transactions if transaction.index not in hidden)
     lines = drawing.draw(transactions, cycle, ())
     if not cycle:
         lines.append(f"  {explain(anomaly)}")

@@ -1,9 +1,11 @@
 """The model `append`: strings with get, put and append, empty at first (the Raft labs' key-value store).
 
-A get shows everything that was appended since the last put, so it says in which order. Two things keep
-the search short and small (`lookahead`): all that matters of a string is of which answers it is the
-beginning, so strings that no get ever showed are one state; and a state that does not lead to what the
-next get shows is given up, where no put can come between.
+A get shows everything that was appended since the last put, and so reveals the order. Two optimisations keep
+the search small (see `lookahead`):
+
+- All that matters about a string is which get results it is a prefix of, so all strings that no get ever
+  showed are one state.
+- A state that cannot lead to the next get's result is abandoned, unless a put can come in between.
 """
 
 import math
@@ -24,12 +26,15 @@ _MOST_STARTS = 200
 
 
 class AppendModel:
-    """get (or read) answers the string; put (or write) replaces it; append adds to its end."""
+    """A string per key: get (or read) returns it, put (or write) replaces it, and append adds to its end."""
 
     name = "append"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """The one key; values are strings, a get may answer null for the empty one."""
+        """Validates the operation and returns its key.
+
+        Values are strings; a get may return null for the empty one.
+        """
         if operation.f in _GETS:
             if operation.outcome == "ok" and not isinstance(operation.result, str | None):
                 why = f"the answer of {operation.f} is a string or null, not {operation.result!r}"
@@ -43,7 +48,7 @@ class AppendModel:
         return (operation.key,)
 
     def reads_only(self, operation: Operation) -> bool:
-        """Whether it is a get."""
+        """Returns whether the operation is a get."""
         return operation.f in _GETS
 
     def search(self, operations: Sequence[Operation]) -> Search:
@@ -51,11 +56,11 @@ class AppendModel:
         return self._search_from(operations, "")
 
     def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
-        """Searches from each string that leads to some get's answer by appends, and from one that leads to
-        none.
+        """Returns a search from each string that appends can extend to some get's result, and one from no
+        such string.
 
-        The first get before any put shows the start and what was appended to it, so no other start can
-        do better. None where that makes more than 200.
+        The first get before any put shows the start state and what was appended to it, so no other start
+        state can do better. Returns None if there would be more than 200 searches.
         """
         pieces = {operation.value for operation in operations if operation.f == "append" and operation.value}
         starts: set[str] = set()
@@ -78,11 +83,11 @@ class AppendModel:
         prefixes = Prefixes(operation.result or "" for operation in operations if operation.f in _GETS)
 
         def step(state: Hashable, kind: Hashable) -> Hashable | None:
-            place = cast(tuple[int, int], state)
+            prefix = cast(tuple[int, int], state)
             f, text = cast(tuple[str, str], kind)
             if f == "get":
-                return place if place == prefixes.place(text) else None
-            return prefixes.place(text) if f == "put" else prefixes.append(place, text)
+                return prefix if prefix == prefixes.place(text) else None
+            return prefixes.place(text) if f == "put" else prefixes.append(prefix, text)
 
         calls = [Call(_kind(op), op.f in _GETS, op.start, op.end) for op in operations]
         search = StateSearch(calls, prefixes.place(start), step, links(operations))
@@ -96,56 +101,56 @@ class AppendModel:
         return search
 
     def initial(self) -> Hashable:
-        """The empty string."""
+        """Returns the empty string."""
         return ""
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """States are the strings themselves."""
+        """Applies the operation to a state, which is the string itself; None if a get does not match."""
         f, text = _kind(operation)
         if f == "get":
             return state if state == text else None
         return text if f == "put" else state + text
 
     def show(self, state: Any) -> str:
-        """The string as JSON, its middle left out where it is long."""
+        """Formats the string as JSON, leaving out the middle of a long one."""
         text = str(state)
         if len(text) <= 60:
             return in_json(text)
         return f"{in_json(text[:25])}...{in_json(text[-25:])} ({len(text)} characters)"
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
-        """Appends that some kept get's answer contains, and puts that one begins with.
+        """Returns the appends that a kept get's result contains, and the puts that such a result begins with.
 
-        All states between any other update and the next put are strings that no kept get shows, so no
-        kept get comes there, and the put after it replaces whatever is there.
+        All states between any other update and the next put are strings that no kept get shows. So no kept
+        get comes there, and the next put replaces whatever is there.
         """
-        answers: list[str] = []
+        results: list[str] = []
         for text in sorted({operations[k].result or "" for k in kept if operations[k].f in _GETS}, key=len):
-            if answers and text.startswith(answers[-1]):
-                answers[-1] = text  # what one contains or begins with, the longer one does
+            if results and text.startswith(results[-1]):
+                results[-1] = text  # the longer result covers the shorter one
             else:
-                answers.append(text)
-        needed = set()
-        for place, operation in enumerate(operations):
+                results.append(text)
+        needed: set[int] = set()
+        for index, operation in enumerate(operations):
             text = operation.value
-            if operation.f == "append" and any(text in answer for answer in answers):
-                needed.add(place)
-            if operation.f in _PUTS and any(answer.startswith(text) for answer in answers):
-                needed.add(place)
+            if operation.f == "append" and any(text in result for result in results):
+                needed.add(index)
+            if operation.f in _PUTS and any(result.startswith(text) for result in results):
+                needed.add(index)
         return needed - kept
 
     def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
-        """Finds a get whose answer cannot be built from the puts and appends that had begun when it ended."""
+        """Finds a get whose result cannot be built from the puts and appends that had begun when it ended."""
         updates = _Updates([operation for operation in operations if operation.f not in _GETS])
         gets = [operation for operation in operations if operation.f in _GETS and operation.end is not None]
-        before, moments = "", [-math.inf]
+        before, earliest_times = "", [-math.inf]
         for get in sorted(gets, key=lambda get: (get.result or "", get.index)):
             text: str = get.result or ""
-            # The common prefix of two answers was checked already.
-            moments = moments[: _in_common(before, text) + 1]
-            updates.extend_moments(moments, text)
+            # The common prefix of two results was checked already.
+            earliest_times = earliest_times[: _in_common(before, text) + 1]
+            updates.extend_moments(earliest_times, text)
             before = text
-            if get.end is not None and moments[-1] > get.end:
+            if get.end is not None and earliest_times[-1] > get.end:
                 return get
         return None
 
@@ -160,24 +165,24 @@ class _Updates:
         self._put_lengths = {len(text) for text in self._puts}
 
     def extend_moments(self, moments: list[float], text: str) -> None:
-        """Extends `moments` to the whole text.
+        """Extends `earliest_times` to cover the whole text.
 
-        `moments[n]` is the earliest time at which the key can have held `text[:n]`, or infinity for never.
+        `earliest_times[n]` is the earliest time at which the key can have held `text[:n]`, or infinity for
+        never.
         """
         for end in range(len(moments), len(text) + 1):
-            moment = math.inf
+            earliest = math.inf
             for length in self._append_lengths:
                 start = end - length
                 if start >= 0 and moments[start] < math.inf:
                     appended = self._appends.get(text[start:end], math.inf)
-                    moment = min(moment, max(moments[start], appended))
+                    earliest = min(earliest, max(moments[start], appended))
             if end in self._put_lengths:
-                moment = min(moment, self._puts.get(text[:end], math.inf))
-            moments.append(moment)
+                earliest = min(earliest, self._puts.get(text[:end], math.inf))
+            moments.append(earliest)
 
 
 def _in_common(one: str, other: str) -> int:
-    """Returns the length of the common prefix."""
     low, high = 0, min(len(one), len(other))
     while low < high:
         middle = (low + high + 1) // 2
@@ -190,10 +195,10 @@ def _in_common(one: str, other: str) -> int:
 
 def _earliest(operations: Iterable[Operation]) -> dict[str, float]:
     """Returns the start of the first operation with each text."""
-    found: dict[str, float] = {}
+    starts: dict[str, float] = {}
     for operation in operations:
-        found[operation.value] = min(operation.start, found.get(operation.value, math.inf))
-    return found
+        starts[operation.value] = min(operation.start, starts.get(operation.value, math.inf))
+    return starts
 
 
 def _kind(operation: Operation) -> tuple[str, str]:

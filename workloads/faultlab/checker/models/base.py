@@ -1,8 +1,8 @@
 """The model interface and the single-register models: register, cas-register, mutex.
 
-A model says which operations it knows, which of them only read, and how a partition's operations
-become a search. It is given only operations that matter: no `fail` (they certainly did not happen),
-no `info` that only reads (nobody saw an answer).
+A model defines which operations it knows, which of them only read, and how a partition's operations become a
+search. It is given only operations that matter: no `fail`, which certainly did not happen, and no `info` that
+only reads, since nobody saw its result.
 """
 
 from collections.abc import Hashable, Sequence
@@ -32,7 +32,11 @@ class Search(Protocol):
         """A generous estimate of the search's memory use."""
 
     def run(self, budget: int, deadline: float) -> bool | None:
-        """True: there is an order. False: there is none. None: not known within budget and time."""
+        """Continues the search for up to `budget` configurations, or until `time.monotonic()` passes
+        `deadline`.
+
+        Returns True if there is an order, False if there is none, and None if that is not known yet.
+        """
 
 
 class Model(Protocol):
@@ -41,36 +45,41 @@ class Model(Protocol):
     name: str
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """The keys that the operation touches; they are checked together.
+        """Returns the keys that the operation touches, which are checked together.
 
-        HistoryError where the operation is none of this model's, or its value has another shape.
+        Raises HistoryError if the model does not know the operation, or its value has the wrong shape.
         """
 
     def reads_only(self, operation: Operation) -> bool:
-        """Whether the operation leaves every state as it is."""
+        """Returns whether the operation leaves every state unchanged."""
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """A search for an order from the initial state."""
+        """Returns a search for an order from the initial state."""
 
     def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
-        """Searches that find an order between them exactly if there is one from some state, whichever.
+        """Returns searches of which one finds an order exactly if there is an order from some arbitrary
+        state.
 
-        None: this model (or this many operations) cannot be searched so.
+        Returns None if this model, or this many operations, cannot be searched that way.
         """
 
     def initial(self) -> Hashable:
         """Returns the initial state."""
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """The state after the operation, None where it cannot happen; the sequential specification."""
+        """Returns the state after the operation, or None if it cannot happen.
+
+        This is the sequential specification.
+        """
 
     def show(self, state: Any) -> str:
         """Formats a state for display."""
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
-        """The places in `operations` that must be kept beside `kept` so that leaving out the rest is fair.
+        """Returns the indexes of the operations that must be kept beside `kept` for dropping the rest to be
+        sound.
 
-        Fair: a history that has an order still has one when the others are left out.
+        Sound means that a history that has an order still has one when the rest is dropped.
         """
 
     def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
@@ -81,7 +90,7 @@ class Model(Protocol):
 
 
 def begun_before(operation: Operation, others: Sequence[Operation]) -> bool:
-    """Whether one of `others` may come before the operation, which has ended."""
+    """Returns whether one of `others` began early enough to have taken effect before the operation."""
     return any(
         other is not operation
         and (operation.end is None or other.start <= operation.end)
@@ -91,12 +100,12 @@ def begun_before(operation: Operation, others: Sequence[Operation]) -> bool:
 
 
 def refuse(operation: Operation, why: str) -> HistoryError:
-    """The error for an operation that a model cannot take."""
+    """Returns the error for an operation that a model cannot accept."""
     return HistoryError(f"{operation.describe()}: {why}", operation.index)
 
 
 def lock_keys(model: str, operation: Operation) -> Sequence[str | None]:
-    """`Model.keys` for a lock: its key, which is null if there is only one lock."""
+    """Implements `Model.keys` for a lock: returns its key, which is null if there is only one lock."""
     if operation.f not in ("acquire", "release"):
         raise refuse(operation, f"the model {model} knows acquire, release, not {operation.f}")
     return (operation.key,)
@@ -110,7 +119,10 @@ class RegisterModel:
         self._known = ("read", "write", "cas", "delete") if cas else ("read", "write", "delete")
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """The one key; an ok write or cas must say null or what was asked."""
+        """Validates the operation and returns its key.
+
+        The result of an ok write or cas must be null or its value.
+        """
         if operation.f == "read":
             return (operation.key,)
         if operation.f not in self._known:
@@ -124,11 +136,14 @@ class RegisterModel:
         return (operation.key,)
 
     def reads_only(self, operation: Operation) -> bool:
-        """Whether it is a read."""
+        """Returns whether the operation is a read."""
         return operation.f == "read"
 
     def _effect(self, operation: Operation) -> tuple[tuple[Any] | None, tuple[Any] | None]:
-        """The value that the operation needs and the one that it makes, each in a tuple, or None."""
+        """Returns the value that the operation requires and the value that it writes.
+
+        Each is wrapped in a tuple, since null is a value, or is None if there is no such value.
+        """
         if operation.f == "read":
             return (operation.result,), None
         if operation.f == "write":
@@ -138,7 +153,7 @@ class RegisterModel:
         return (operation.value[0],), (operation.value[1],)
 
     def _steps(self, operations: Sequence[Operation], values: Values) -> list[Step]:
-        steps = []
+        steps: list[Step] = []
         for operation in operations:
             need, make = self._effect(operation)
             steps.append(
@@ -158,16 +173,16 @@ class RegisterModel:
         return RegisterSearch(steps, values.number(None), len(values), links(operations))
 
     def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
-        """One search is enough: it chooses the first state where an operation needs one."""
+        """Returns a single search, which chooses the first state when an operation needs one."""
         values = Values()
         return [RegisterSearch(self._steps(operations, values), None, len(values), links(operations))]
 
     def initial(self) -> Hashable:
-        """A register starts as null."""
+        """Returns None: a register starts as null."""
         return None
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """States are frozen values in a tuple, since null is a state."""
+        """Applies the operation to a state, which is a frozen value in a tuple, since null is a state too."""
         need, make = self._effect(operation)
         state = state or (freeze(None),)
         if need is not None and (freeze(need[0]),) != state:
@@ -175,45 +190,45 @@ class RegisterModel:
         return state if make is None else (freeze(make[0]),)
 
     def show(self, state: Any) -> str:
-        """The value as JSON."""
+        """Formats the value as JSON."""
         return "null" if state is None else in_json(thaw(state[0]))
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
-        """All writers of values that somebody kept needs.
+        """Returns all writers of values that a kept operation needs, transitively.
 
-        Leaving out a read changes no state. Leaving out a write whose value nobody left needs: the next
-        operation that is left after it is one that accepts any state, so the rest goes as before.
+        Dropping a read changes no state. Dropping a write whose value no remaining operation needs is sound
+        too: the next remaining operation accepts any state, so the rest goes as before.
         """
-        makers: dict[Hashable, list[int]] = {}
+        writers: dict[Hashable, list[int]] = {}
         needed: dict[int, Hashable] = {}
-        for place, operation in enumerate(operations):
+        for index, operation in enumerate(operations):
             need, make = self._effect(operation)
             if make is not None:
-                makers.setdefault(freeze(make[0]), []).append(place)
+                writers.setdefault(freeze(make[0]), []).append(index)
             if need is not None:
-                needed[place] = freeze(need[0])
+                needed[index] = freeze(need[0])
         added: set[int] = set()
         pending = list(kept)
         while pending:
-            place = pending.pop()
-            if place in needed:
-                fresh = [m for m in makers.pop(needed[place], ()) if m not in kept and m not in added]
+            index = pending.pop()
+            if index in needed:
+                fresh = [m for m in writers.pop(needed[index], ()) if m not in kept and m not in added]
                 added.update(fresh)
                 pending.extend(fresh)
         return added
 
     def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
-        """A read or cas of a value that only later writes made, or none."""
-        makers: dict[Hashable, list[Operation]] = {}
+        """Finds a read or cas that observed a value which was written only later, or never."""
+        writers: dict[Hashable, list[Operation]] = {}
         for operation in operations:
             _, make = self._effect(operation)
             if make is not None:
-                makers.setdefault(freeze(make[0]), []).append(operation)
+                writers.setdefault(freeze(make[0]), []).append(operation)
         for operation in operations:
             need, _ = self._effect(operation)
             if operation.end is None or need is None or need[0] is None:
                 continue
-            if not begun_before(operation, makers.get(freeze(need[0]), ())):
+            if not begun_before(operation, writers.get(freeze(need[0]), ())):
                 return operation
         return None
 
@@ -232,5 +247,5 @@ class MutexModel(RegisterModel):
         return ((None,), ("held",)) if operation.f == "acquire" else (("held",), (None,))
 
     def show(self, state: Any) -> str:
-        """Free or held."""
+        """Returns `free` or `held`."""
         return "held" if state is not None and state[0] == "held" else "free"

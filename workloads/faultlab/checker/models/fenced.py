@@ -28,19 +28,21 @@ class _State(NamedTuple):
 
 
 class _Kind(NamedTuple):
+    """A lock operation without its times."""
+
     acquires: bool
     hold: Hashable | None
-    """None where it is not known."""
+    """The identity of the tenure that is acquired or released; None if it is not known."""
     token: int | None
 
 
 class FencedMutexModel:
-    """One lock a key; free at first."""
+    """One lock per key, initially free."""
 
     name = "fenced-mutex"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """The lock's key, null where there is but one lock."""
+        """Validates the operation and returns the lock's key, which is null if there is only one lock."""
         keys = lock_keys(self.name, operation)
         hold = operation.result if operation.f == "acquire" else operation.value
         token = hold[-1] if isinstance(hold, list) and len(hold) == 2 else hold
@@ -49,7 +51,7 @@ class FencedMutexModel:
         return keys
 
     def reads_only(self, operation: Operation) -> bool:
-        """No lock operation is read-only."""
+        """Returns False: no lock operation is read-only."""
         del operation
         return False
 
@@ -63,21 +65,23 @@ class FencedMutexModel:
         return None
 
     def initial(self) -> Hashable:
-        """Free, and no token given."""
+        """Returns the state of a free lock for which no token has been issued."""
         return _State()
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """States are the holder and the greatest token."""
+        """Applies the operation to a state, which consists of the holder and the greatest token."""
         return _step(state, _kind(operation))
 
     def show(self, state: Any) -> str:
-        """Free or held, and by whom."""
+        """Describes the lock as free or held, with the last token or the holder."""
         if state.holder is None:
             return "free" if state.token is None else f"free after token {state.token}"
         return "held" if state.holder == _SOMEBODY else f"held by {in_json(thaw(state.holder))}"
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
-        """All others: without its release an acquisition blocks those after it, and the other way round."""
+        """Returns all other operations: without its release an acquisition blocks the later ones, and vice
+        versa.
+        """
         return set(range(len(operations))) - kept
 
     def phantom_read(self, _operations: Sequence[Operation]) -> Operation | None:
@@ -95,8 +99,8 @@ def _kind(operation: Operation) -> _Kind:
 
 def _step(state: Any, kind: Any) -> Hashable | None:
     if kind.acquires:
-        above = state.token is None or kind.token is None or kind.token > state.token
-        if state.holder is not None or not above:
+        is_token_higher = state.token is None or kind.token is None or kind.token > state.token
+        if state.holder is not None or not is_token_higher:
             return None
         return _State(
             _SOMEBODY if kind.hold is None else kind.hold, state.token if kind.token is None else kind.token

@@ -1,11 +1,11 @@
-"""The model `kv`: the Raft KV's own commands with Redis' answers, as `kv_kinds` lists them.
+"""The model `kv`: the Raft store's own commands with Redis' replies, as `kv_commands` lists them.
 
-Beyond what every search does, two things are known of this object:
+The search uses two properties of this store, beyond what every search does:
 
-- *Unseen values.* A value that no answer shows, no cas expects and no counting starts from or passes, does
-  not differ from any other such value: all of them are written as one number and one text. So
-  operations that wrote them and are info become twins of each other.
-- On one key, a state from which a value that is still needed cannot come back is given up
+- *Unseen values.* Values that no reply shows, no cas expects and no incr starts from or passes cannot be told
+  apart, so they are all replaced by one number and one text. Info operations that wrote them then become
+  twins of each other.
+- On one key, a state is abandoned if a value that is still needed cannot be reached from it
   (`lookahead.ValueLookahead`).
 """
 
@@ -46,7 +46,10 @@ class KvModel:
     name = "kv"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """All keys that it names. Refuses unknown commands and values of another shape than the table's."""
+        """Returns all keys that the operation names.
+
+        Raises HistoryError for an unknown command or a malformed value.
+        """
         if operation.f not in KNOWN:
             raise refuse(operation, f"the model kv knows {', '.join(KNOWN)}, not {operation.f}")
         keys = named_keys(operation)
@@ -54,14 +57,16 @@ class KvModel:
         return keys
 
     def reads_only(self, operation: Operation) -> bool:
-        """Whether it is a get, exists or mget, or a transaction of them."""
+        """Returns whether the operation is a get, exists or mget, or a transaction of only those."""
         if operation.f == "multi":
-            return all(part[0] in _READS for part in operation.value)
+            return all(command[0] in _READS for command in operation.value)
         return operation.f in _READS
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """Searches from the empty store. One key with plain get, set and cas only is a register, searched as
-        such."""
+        """Returns a search from the empty store.
+
+        One key with only plain get, set and cas is searched as a register.
+        """
         register = _as_register(operations)
         return _search(operations, None) if register is None else _REGISTER.search(register)
 
@@ -71,24 +76,25 @@ class KvModel:
         return [_search(operations, ANY)] if register is None else _REGISTER.searches_from_any(register)
 
     def initial(self) -> Hashable:
-        """The store starts empty."""
+        """Returns the empty store."""
         return ()
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """States are sorted (key, value) pairs, since one operation does not know the partition's keys."""
+        """Applies the operation to a state of sorted (key, value) pairs, since it does not know the
+        partition's keys.
+        """
         cells = dict(state)
         keys = list(dict.fromkeys(named_keys(operation)))
-        kind = kind_of(operation, {key: place for place, key in enumerate(keys)})
+        kind = kind_of(operation, {key: index for index, key in enumerate(keys)})
         after = step(tuple(cells.get(key) for key in keys), kind)
         if after is None:
             return None
         cells.update(zip(keys, after, strict=True))
-        return tuple(
-            sorted((item for item in cells.items() if item[1] is not None), key=lambda item: str(item[0]))
-        )
+        present = [(key, value) for key, value in cells.items() if value is not None]
+        return tuple(sorted(present, key=lambda pair: str(pair[0])))
 
     def show(self, state: Any) -> str:
-        """The keys and values that are there, as JSON."""
+        """Formats the existing keys and their values as JSON."""
         return in_json(dict(state)) if state else "that no key exists"
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
@@ -97,29 +103,29 @@ class KvModel:
         A write whose value no remaining operation can see may be left out: the next remaining operation
         overwrites whatever was there, so the rest goes as before.
         """
-        places = _places(operations)
-        if len(places) != 1 or any(operation.f == "multi" for operation in operations):
-            return {place for place, op in enumerate(operations) if not self.reads_only(op)} - kept
-        exposures = [exposure(kind_of(operation, places)) for operation in operations]
+        cell_by_key = _places(operations)
+        if len(cell_by_key) != 1 or any(operation.f == "multi" for operation in operations):
+            return {index for index, op in enumerate(operations) if not self.reads_only(op)} - kept
+        exposures = [exposure(kind_of(operation, cell_by_key)) for operation in operations]
         return _visible_writes(exposures, kept) - kept
 
     def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds an operation that saw a value which nobody had begun to write, nor could have counted to, by
         then."""
-        places = _places(operations)
-        kinds = [kind_of(operation, places) for operation in operations]
-        makers: dict[tuple[int, str | int | None], list[Operation]] = {}
+        cell_by_key = _places(operations)
+        kinds = [kind_of(operation, cell_by_key) for operation in operations]
+        writers: dict[tuple[int, str | int | None], list[Operation]] = {}
         for operation, kind in zip(operations, kinds, strict=True):
             for cell, value in _made(kind):
-                makers.setdefault((cell, value), []).append(operation)
+                writers.setdefault((cell, value), []).append(operation)
                 if value is not None and (counted := number(value)) is not None:
-                    makers.setdefault((cell, counted), []).append(operation)
+                    writers.setdefault((cell, counted), []).append(operation)
         for operation, kind in zip(operations, kinds, strict=True):
             if operation.end is None:
                 continue
             for cell, seen in _seen(kind):
-                # None holds those that leave an unknown number.
-                if not any(begun_before(operation, makers.get((cell, made), ())) for made in (seen, None)):
+                # The value None stands for the commands that leave an unknown number.
+                if not any(begun_before(operation, writers.get((cell, made), ())) for made in (seen, None)):
                     return operation
         return None
 
@@ -128,24 +134,26 @@ _REGISTER = RegisterModel("kv", cas=True)
 
 
 def _visible_writes(exposures: Sequence[Exposure], kept: set[int]) -> set[int]:
-    """Returns the places of the writes that a kept operation could see, and of those that these could see."""
-    makers: dict[str | None, list[int]] = {}
-    for place, seen in enumerate(exposures):
-        if seen.product is not None:
-            makers.setdefault(seen.product[0], []).append(place)
-    counting = [place for place, seen in enumerate(exposures) if seen.counts]
+    """Returns the indexes of the writes that a kept operation could see, and transitively of those that they
+    could.
+    """
+    writers: dict[str | None, list[int]] = {}
+    for index, access in enumerate(exposures):
+        if access.product is not None:
+            writers.setdefault(access.product[0], []).append(index)
+    counting = [index for index, access in enumerate(exposures) if access.counts]
     pending = list(kept)
     visible: set[int] = set()
     while pending:
-        seen = exposures[pending.pop()]
-        # Writes leave `makers` and `counting` when they are found, so each is followed only once.
+        access = exposures[pending.pop()]
+        # Writes leave `writers` and `counting` when they are found, so each is followed only once.
         fresh: list[int] = []
-        for value in _visible_values(seen, makers):
-            fresh += makers.pop(value, [])
-        if seen.everything or seen.present or any(number(value) is not None for value in seen.exact):
+        for value in _visible_values(access, writers):
+            fresh += writers.pop(value, [])
+        if access.everything or access.present or any(number(value) is not None for value in access.exact):
             fresh += counting
             counting = []
-        pending.extend(place for place in fresh if place not in kept)
+        pending.extend(index for index in fresh if index not in kept)
         visible.update(fresh)
     return visible
 
@@ -163,7 +171,7 @@ def _as_register(operations: Sequence[Operation]) -> list[Operation] | None:
     """Returns the operations as a register's reads, writes and cas; None if they are more than that."""
     if len({operation.key for operation in operations}) > 1:
         return None
-    result = []
+    result: list[Operation] = []
     for operation in operations:
         kind = kind_of(operation, dict.fromkeys(named_keys(operation), 0))
         if kind.f == "get":
@@ -185,14 +193,17 @@ def _renamed(operation: Operation, f: str, value: Any, result: Any) -> Operation
 
 
 def _places(operations: Sequence[Operation]) -> dict[str | None, int]:
-    names = {key for operation in operations for key in named_keys(operation)}
-    return {key: place for place, key in enumerate(sorted(names, key=str))}
+    """Maps each key that the operations name to the index of its cell in the state."""
+    names: set[str | None] = set()
+    for operation in operations:
+        names.update(named_keys(operation))
+    return {key: index for index, key in enumerate(sorted(names, key=str))}
 
 
 def _search(operations: Sequence[Operation], start: str | None) -> Search:
-    places = _places(operations)
-    kinds = [kind_of(operation, places) for operation in operations]
-    # How far numbers may be moved by counting that nobody saw the answer of.
+    cell_by_key = _places(operations)
+    kinds = [kind_of(operation, cell_by_key) for operation in operations]
+    # The slack is how far increments without a reply may have raised a number; None if it is not bounded.
     hidden = [kind.argument for kind in kinds if kind.f == "incr" and not kind.answered]
     slack = sum(hidden) if all(amount > 0 for amount in hidden) else None
     if any(kind.f == "multi" for kind in kinds):
@@ -203,14 +214,14 @@ def _search(operations: Sequence[Operation], start: str | None) -> Search:
         Call(kind, changes_nothing(kind), operation.start, operation.end)
         for kind, operation in zip(kinds, operations, strict=True)
     ]
-    search = StateSearch(calls, (start,) * len(places), step, links(operations))
-    if len(places) == 1 and slack is not None:
+    search = StateSearch(calls, (start,) * len(cell_by_key), step, links(operations))
+    if len(cell_by_key) == 1 and slack is not None:
         search.doomed = _lookahead(search, kinds, slack).doomed
     return search
 
 
 def _observed(kind: Kind) -> Iterable[str | None]:
-    """The exact values that the command can tell from others."""
+    """Returns the exact values that the command can distinguish from all others."""
     if kind.f == "mget":
         return kind.answer  # type: ignore[no-any-return]
     if kind.f == "cas":
@@ -219,31 +230,42 @@ def _observed(kind: Kind) -> Iterable[str | None]:
 
 
 def _made(kind: Kind) -> Iterable[tuple[int, str | None]]:
-    """The values that the command may leave, by cell; None: some number."""
+    """Returns (cell, value) for each value that the command may write.
+
+    The value None means an unknown number.
+    """
     if kind.f == "mset":
         return zip(kind.cells, kind.argument, strict=True)
     if kind.f == "multi":
-        return [(kind.cells[cell], value) for part in kind.argument for cell, value in _made(part)]
-    seen = exposure(kind)
-    if seen.counts:
+        written: list[tuple[int, str | None]] = []
+        for command in kind.argument:
+            written += [(kind.cells[cell], value) for cell, value in _made(command)]
+        return written
+    access = exposure(kind)
+    if access.counts:
         return ((kind.cells[0], None),)
-    return () if seen.product is None or seen.product[0] is None else ((kind.cells[0], seen.product[0]),)
+    return (
+        () if access.product is None or access.product[0] is None else ((kind.cells[0], access.product[0]),)
+    )
 
 
 def _seen(kind: Kind) -> Iterable[tuple[int, str | int]]:
-    """The values that must have been there, by cell; a number where any text of it will do."""
+    """Returns (cell, value) for each value that must have been there; a number if any spelling will do."""
     if kind.f == "incr":
         before = kind.answer - kind.argument
         return ((kind.cells[0], before),) if before else ()
     if kind.f == "multi" or (kind.f == "cas" and not kind.answer):
-        return ()  # What is seen in a transaction, it may have made itself.
+        return ()  # A transaction may have written what it sees.
     return [
         (cell, value) for cell, value in zip(kind.cells, _observed(kind), strict=False) if value is not None
     ]
 
 
 def _without_unseen_values(kinds: Sequence[Kind], slack: int) -> list[Kind]:
-    observed = {value for kind in kinds for value in _observed(kind) if value is not None}
+    """Replaces each written value that no command observes by UNSEEN_TEXT or UNSEEN_NUMBER."""
+    observed: set[str] = set()
+    for kind in kinds:
+        observed.update(value for value in _observed(kind) if value is not None)
     numbers = sorted({found for value in observed if (found := number(value)) is not None})
 
     def stand_in(value: str) -> str:
@@ -252,8 +274,8 @@ def _without_unseen_values(kinds: Sequence[Kind], slack: int) -> list[Kind]:
         written = number(value)
         if written is None:
             return UNSEEN_TEXT
-        place = bisect_left(numbers, written)
-        near = place < len(numbers) and numbers[place] <= written + slack
+        position = bisect_left(numbers, written)
+        near = position < len(numbers) and numbers[position] <= written + slack
         return value if near else UNSEEN_NUMBER
 
     known: dict[str, str] = {}
@@ -263,7 +285,7 @@ def _without_unseen_values(kinds: Sequence[Kind], slack: int) -> list[Kind]:
             known[value] = stand_in(value)
         return known[value]
 
-    result = []
+    result: list[Kind] = []
     for kind in kinds:
         argument = kind.argument
         if kind.f == "set":
@@ -277,16 +299,16 @@ def _without_unseen_values(kinds: Sequence[Kind], slack: int) -> list[Kind]:
 
 
 def _lookahead(search: StateSearch, kinds: Sequence[Kind], slack: int) -> ValueLookahead:
-    exposures = [exposure(kinds[place]) for place in search.numbers]
-    makers: dict[str | None, int] = {}
-    for index, seen in enumerate(exposures):
-        if seen.product is not None:
-            makers[seen.product[0]] = index
+    exposures = [exposure(kinds[index]) for index in search.numbers]
+    last_writers: dict[str | None, int] = {}
+    for index, access in enumerate(exposures):
+        if access.product is not None:
+            last_writers[access.product[0]] = index
     certain = set(search.numbers)
-    for place, kind in enumerate(kinds):
-        if place in certain:
+    for position, kind in enumerate(kinds):
+        if position in certain:
             continue
         product = kind.argument.value if kind.f == "set" else (exposure(kind).product or (None,))[0]
         if kind.f != "incr":
-            makers[product] = _NEVER
-    return ValueLookahead(search.timeline, [seen.exact for seen in exposures], makers, slack)
+            last_writers[product] = _NEVER
+    return ValueLookahead(search.timeline, [access.exact for access in exposures], last_writers, slack)

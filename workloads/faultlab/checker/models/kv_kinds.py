@@ -1,4 +1,4 @@
-"""The Raft KV's commands as steps on cells: what each asks, answers, needs and makes.
+"""The Raft KV's commands as steps on cells: each one's arguments, reply, precondition and effect.
 
 | f | value of the invocation | value of the ok |
 |---|---|---|
@@ -13,9 +13,9 @@
 | mset | {key: value}, no key | anything |
 | multi | [[f, key, value], ...], no key: a transaction | the answers, one for each; null: it did not happen |
 
-Values are strings; integers stand for their decimal strings. A cell holds a string, or None where
-there is no such key, or one of three stand-ins that no command can name: ANY (nobody knows what
-is there: a history judged from its middle) and UNSEEN_NUMBER, UNSEEN_TEXT (see `kv`).
+Values are strings; integers stand for their decimal strings. A cell holds one key's string, or None if the
+key does not exist, or one of three markers that no command can name: ANY (the value is unknown, because the
+history is checked from its middle), UNSEEN_NUMBER and UNSEEN_TEXT (see `kv`).
 """
 
 from collections.abc import Callable, Hashable, Sequence
@@ -47,7 +47,7 @@ class Setting(NamedTuple):
 
     @property
     def plain(self) -> bool:
-        """Whether neither its effect nor its answer depends on what was there."""
+        """Whether neither the set's effect nor its reply depends on the previous value."""
         return not (self.nx or self.xx or self.get)
 
 
@@ -59,14 +59,17 @@ class Kind(NamedTuple):
     argument: Any
     answer: Any
     answered: bool
-    """Whether `answer` says anything; on cas it always does, since one that did not swap did nothing."""
+    """Whether `answer` is known. For a cas it always is, since a cas that did not swap had no effect."""
 
 
 def named_keys(operation: Operation) -> Sequence[str | None]:
-    """The keys that the operation touches, in the order of its cells."""
+    """Returns the keys that the operation touches, in the order of its cells."""
     value = operation.value
     if operation.f == "multi":
-        return list(dict.fromkeys(key for part in _parts(operation) for key in named_keys(part)))
+        keys: list[str | None] = []
+        for command in _parts(operation):
+            keys += named_keys(command)
+        return list(dict.fromkeys(keys))
     if operation.f == "mset":
         if not isinstance(value, dict) or not value:
             raise refuse(operation, f'the value of mset is {{"key": value}}, not {value!r}')
@@ -79,9 +82,9 @@ def named_keys(operation: Operation) -> Sequence[str | None]:
 
 
 def kind_of(operation: Operation, places: dict[str | None, int]) -> Kind:
-    """Returns the operation's kind, with its keys at `places`.
+    """Converts an operation to a `KvCommand`, with its keys replaced by their cells' indexes.
 
-    Raises HistoryError if its value or result is not as in the table.
+    Raises HistoryError if its value or result does not have the shape given in the module's table.
     """
     f = operation.f
     cells = tuple(places[key] for key in named_keys(operation))
@@ -99,15 +102,17 @@ def kind_of(operation: Operation, places: dict[str | None, int]) -> Kind:
         return _count_kind(operation, cells)
     if f == "mget":
         return _mget_kind(operation, cells)
-    return Kind(f, cells, tuple(_text(operation, item) for item in operation.value.values()), None, False)
+    return Kind(f, cells, tuple(_text(operation, value) for value in operation.value.values()), None, False)
 
 
 def _parts(operation: Operation) -> list[Operation]:
-    """The commands of a transaction, each as an operation of its own."""
+    """Returns the commands of a transaction, each as an operation of its own."""
     value, result = operation.value, operation.result
-    if not isinstance(value, list) or not all(isinstance(part, list) and len(part) == 3 for part in value):
+    if not isinstance(value, list) or not all(
+        isinstance(command, list) and len(command) == 3 for command in value
+    ):
         raise refuse(operation, f"the value of multi is a list of [f, key, value], not {value!r}")
-    if not value or not all(part[0] in _SINGLE for part in value):
+    if not value or not all(command[0] in _SINGLE for command in value):
         raise refuse(operation, f"multi holds one or more of {', '.join(_SINGLE)}, not {value!r}")
     answered = operation.outcome == "ok" and result is not None
     if answered and (not isinstance(result, list) or len(result) != len(value)):
@@ -133,11 +138,14 @@ def _parts(operation: Operation) -> list[Operation]:
 
 
 def _multi_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
-    """The argument is the kinds of its commands, whose cells are indexes into the transaction's cells."""
-    places = {key: place for place, key in enumerate(named_keys(operation))}
+    """Converts a transaction.
+
+    Its argument is its commands, whose cells are indexes into the transaction's cells.
+    """
+    cell_by_key = {key: index for index, key in enumerate(named_keys(operation))}
     happened = operation.outcome != "ok" or operation.result is not None
-    parts = tuple(kind_of(part, places) for part in _parts(operation)) if happened else ()
-    return Kind("multi", cells, parts, None, operation.outcome == "ok")
+    commands = tuple(kind_of(command, cell_by_key) for command in _parts(operation)) if happened else ()
+    return Kind("multi", cells, commands, None, operation.outcome == "ok")
 
 
 def _set_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
@@ -180,7 +188,7 @@ def _mget_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
         return Kind("mget", cells, None, (), False)
     if not isinstance(result, list) or len(result) != len(cells):
         raise refuse(operation, f"the answer of mget is a list of {len(cells)} values, not {result!r}")
-    return Kind("mget", cells, None, tuple(_text_or_none(operation, item) for item in result), True)
+    return Kind("mget", cells, None, tuple(_text_or_none(operation, value) for value in result), True)
 
 
 def _is_integer(value: Any) -> bool:
@@ -198,7 +206,7 @@ def _text_or_none(operation: Operation, value: Any) -> str | None:
 
 
 def changes_nothing(kind: Kind) -> bool:
-    """Whether every state in which it can happen is left as it is."""
+    """Returns whether the command leaves unchanged every state in which it can happen."""
     if kind.f in ("get", "exists", "mget"):
         return True
     if kind.f == "multi":
@@ -221,7 +229,7 @@ def number(value: str | None) -> int | None:
 
 
 def step(state: Hashable, kind: Hashable) -> Cells | None:
-    """Returns the cells after the command; None if it cannot give its answer in this state."""
+    """Returns the cells after the command; None if it cannot give its reply in this state."""
     assert isinstance(state, tuple)
     assert isinstance(kind, Kind)
     before = tuple(state[cell] for cell in kind.cells)
@@ -264,8 +272,11 @@ def _set(before: Cells, kind: Kind) -> Cells | None:
     if value == ANY:
         if not kind.answered:
             return before
-        there = kind.answer if argument.get else (None if argument.nx == kind.answer else ANY)
-        value = there
+        # The reply reveals the previous value, or at least whether the key existed.
+        if argument.get:
+            value = kind.answer
+        elif argument.nx == kind.answer:
+            value = None
     applies = not (argument.nx and value is not None) and not (argument.xx and value is None)
     if kind.answered and kind.answer != (value if argument.get else applies):
         return None
@@ -293,16 +304,19 @@ def _incr(before: Cells, kind: Kind) -> Cells | None:
 
 
 def _multi(before: Cells, kind: Kind) -> Cells | None:
-    """One command after the other, and nothing between them. Where nobody saw the answers, one that cannot be
-    done (incr of a word) was refused, and the others were done all the same."""
+    """Applies a transaction's commands one after the other, with nothing in between.
+
+    If nobody saw the replies, a command that cannot be executed (incr of a word) was refused, and the others
+    were executed anyway.
+    """
     after = before
-    for part in kind.argument:
-        if not kind.answered and changes_nothing(part):
+    for command in kind.argument:
+        if not kind.answered and changes_nothing(command):
             continue
-        found = step(after, part)
-        if found is None and kind.answered:
+        next_cells = step(after, command)
+        if next_cells is None and kind.answered:
             return None
-        after = after if found is None else found
+        after = after if next_cells is None else next_cells
     return after
 
 
@@ -313,18 +327,18 @@ _STEPS: dict[str, Callable[[Cells, Kind], Cells | None]] = {
 
 
 class Exposure(NamedTuple):
-    """Which states of its one cell a command can tell apart, and what it leaves there."""
+    """Which values of its one cell a command can tell apart, and what it leaves there."""
 
     exact: tuple[str | None, ...] = ()
-    """It needs one of these values (none where that says nothing)."""
+    """The command needs one of these values; empty if it has no such requirement."""
     present: bool = False
-    """It needs some value."""
+    """Whether the command needs the key to exist, with any value."""
     everything: bool = False
-    """Its effect or result may depend on any value."""
+    """Whether the command's effect or result may depend on any value."""
     product: tuple[str | None] | None = None
-    """The value that it leaves, where that is known beforehand."""
+    """The value that the command leaves, in a tuple; None if that is not known beforehand."""
     counts: bool = False
-    """It leaves some number, and nobody knows which."""
+    """Whether the command leaves an unknown number."""
 
 
 def exposure(kind: Kind) -> Exposure:

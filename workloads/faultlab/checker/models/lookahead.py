@@ -1,6 +1,6 @@
 """Look-ahead pruning: abandons states that cannot satisfy the remaining operations.
 
-Each of these only ever says "doomed" where no order can go on; saying nothing costs time, not truth.
+A state is called doomed only if no order can continue from it. Missing one costs time, not correctness.
 """
 
 import heapq
@@ -20,22 +20,23 @@ _MOST_ORPHANS = 3
 class Prefixes:
     """Represents strings as prefixes of get results, which is all that the search needs to know.
 
-    A state is (number of the first answer in alphabetic order that begins with the string, its length), or
-    NOWHERE, which represents all strings that no answer begins with. No strings are kept for states.
+    A state is a pair: the index of the alphabetically first result that begins with the string, and the
+    string's length. NOWHERE represents all strings that no result begins with. No strings are stored for
+    states.
     """
 
     def __init__(self, answers: Iterable[str]) -> None:
         self._answers = sorted(set(answers))
 
     def place(self, text: str) -> Prefix:
-        """The state that represents `text`."""
+        """Returns the state that represents `text`."""
         number = bisect_left(self._answers, text)
         if number < len(self._answers) and self._answers[number].startswith(text):
             return number, len(text)
         return NOWHERE
 
     def append(self, state: Prefix, text: str) -> Prefix:
-        """The state after `text` was appended."""
+        """Returns the state after `text` is appended."""
         number, length = state
         if state == NOWHERE:
             return NOWHERE
@@ -52,8 +53,8 @@ class Prefixes:
 class StringLookahead:
     """Prunes states of a string with put and append by the result of the next get to return.
 
-    `kinds` are (f, text) of the certain operations by their returns, `lost_puts` (first frontier, text) of
-    the puts that may take effect at any time.
+    `kinds` has (f, text) for each operation that certainly happened, in the order of their returns.
+    `lost_puts` has (first frontier, text) for each put that may take effect at any time.
     """
 
     def __init__(
@@ -76,13 +77,15 @@ class StringLookahead:
         self._last_put = self._last_puts(puts)
 
     def _last_puts(self, puts: Mapping[str, list[tuple[int, int]]]) -> dict[int, int]:
-        """For each get, the last return of the puts that may come before it and lead to its answer."""
-        table = {}
-        for text, found in puts.items():
-            found.sort()
-            table[text] = ([opens for opens, _ in found], list(accumulate((end for _, end in found), max)))
+        """Maps each get to the last return among the puts that may precede it and lead to its result; -1 if
+        none.
+        """
+        table: dict[str, tuple[list[int], list[int]]] = {}
+        for text, spans in puts.items():
+            spans.sort()
+            table[text] = ([opens for opens, _ in spans], list(accumulate((end for _, end in spans), max)))
         lengths = sorted({len(text) for text in puts})
-        result = {}
+        result: dict[int, int] = {}
         for index in self._gets:
             last = -1
             for length in lengths:
@@ -94,10 +97,10 @@ class StringLookahead:
         return result
 
     def doomed(self, state: Hashable, frontier: int, mask: int) -> bool:
-        """Whether the state does not lead to what the next get shows, and no put can change that."""
+        """Returns whether the state cannot lead to the next get's result, and no put can change that."""
         timeline = self._timeline
-        for place in range(bisect_left(self._gets, frontier), len(self._gets)):
-            index = self._gets[place]
+        for position in range(bisect_left(self._gets, frontier), len(self._gets)):
+            index = self._gets[position]
             if timeline.opens[index] > frontier or not mask & timeline.bits[index]:
                 return self._last_put[index] < frontier and not self._prefixes.leads_to(
                     cast(Prefix, state), self._texts[index]
@@ -108,9 +111,10 @@ class StringLookahead:
 class ValueLookahead:
     """Prunes states of one KV cell by values that remaining operations need but cannot produce.
 
-    `needs` are, for each certain operation by its return, the values it may need (one, or it counts for
-    nothing here); `last_makers` the last return of the operations that may make a value; `slack` how far
-    numbers may be moved up by operations that may happen at any time.
+    `needs` has, for each certain operation in the order of returns, the values that it may need; only
+    operations that need exactly one value are used. `last_makers` maps a value to the last return of an
+    operation that may write it. `slack` is how far numbers may be raised by operations that may happen at any
+    time.
     """
 
     def __init__(
@@ -146,10 +150,10 @@ class ValueLookahead:
         return last
 
     def _sweep(self) -> list[tuple[str | None, ...]]:
-        """For each frontier some of the values that are needed from there on and cannot be made any more."""
+        """Returns, for each frontier, some values that are still needed and can no longer be written."""
         intervals = sorted(
-            (last + 1, -observers[-1], place, value)
-            for place, (value, observers) in enumerate(self._observers.items())
+            (last + 1, -observers[-1], index, value)
+            for index, (value, observers) in enumerate(self._observers.items())
             if observers[-1] > (last := self._last_maker(value))
         )
         result: list[tuple[str | None, ...]] = []
@@ -157,8 +161,8 @@ class ValueLookahead:
         position = 0
         for frontier in range(self._timeline.count):
             while position < len(intervals) and intervals[position][0] <= frontier:
-                _, end, place, value = intervals[position]
-                heapq.heappush(active, (end, place, value))
+                _, end, index, value = intervals[position]
+                heapq.heappush(active, (end, index, value))
                 position += 1
             while active and -active[0][0] < frontier:
                 heapq.heappop(active)
@@ -166,16 +170,20 @@ class ValueLookahead:
         return result
 
     def doomed(self, state: Hashable, frontier: int, mask: int) -> bool:
-        """Whether some operation still out needs a value that is neither there nor can come back."""
+        """Returns whether a remaining operation needs a value that is neither the current one nor can be
+        written again.
+        """
         assert isinstance(state, tuple)
-        there = state[0]
-        return there != ANY and any(
-            value != there and not self._reaches(there, value) and self._still_needed(value, frontier, mask)
+        current = state[0]
+        return current != ANY and any(
+            value != current
+            and not self._reaches(current, value)
+            and self._still_needed(value, frontier, mask)
             for value in self._orphans[frontier]
         )
 
     def _reaches(self, there: str | None, value: str | None) -> bool:
-        """Whether unseen counting may lead from one to the other."""
+        """Returns whether increments without a reply may lead from `current` to `value`."""
         if not self._slack or value is None:
             return False
         low, high = number(there), number(value)

@@ -1,9 +1,9 @@
-"""The model `mixed`: what the lab's own load offers, where each key is one of these things.
+"""The model `mixed`: the data types of the lab's own load. Each key is one of these.
 
 | key | f | model |
 |---|---|---|
 | a register | read, write, cas, delete | `cas-register` |
-| a list | read, append: a list shows as its values one after the other, each with its end in it | `append` |
+| a list | read, append: a read returns the values joined, each with its own terminator | `append` |
 | a counter | read, incr | `kv` |
 | a decision | read, propose | `write-once` |
 | several registers | txn | `txn` |
@@ -75,7 +75,7 @@ class MixedModel:
         return self._model(operation).keys(operation)
 
     def reads_only(self, operation: Operation) -> bool:
-        """Whether it is a read."""
+        """Returns whether the operation is a read."""
         return operation.f == "read"
 
     def search(self, operations: Sequence[Operation]) -> Search:
@@ -87,11 +87,13 @@ class MixedModel:
         return self.model_of(operations).searches_from_any(operations)
 
     def initial(self) -> Hashable:
-        """A key starts with an unknown type."""
+        """Returns the state of a key whose type is still unknown."""
         return _UNTOUCHED
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """A state is the key's model, None while that is unknown, and the model's own state."""
+        """Applies the operation to a state: a pair of the key's model (None while unknown) and that model's
+        state.
+        """
         model, inner = state
         if model is None and (operation.f != "read" or operation.model):
             model = self._model(operation)

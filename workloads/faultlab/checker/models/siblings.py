@@ -21,7 +21,7 @@ Values = frozenset[Hashable]
 
 
 class SiblingsModel:
-    """The state of a key is the set of its values."""
+    """A multi-value register per key. The state of a key is the set of its values."""
 
     name = "siblings"
 
@@ -38,7 +38,7 @@ class SiblingsModel:
         return (operation.key,)
 
     def reads_only(self, operation: Operation) -> bool:
-        """Whether it is a read."""
+        """Returns whether the operation is a read."""
         return operation.f == "read"
 
     def search(self, operations: Sequence[Operation]) -> Search:
@@ -51,7 +51,7 @@ class SiblingsModel:
         return None
 
     def initial(self) -> Hashable:
-        """A key starts without values."""
+        """Returns the empty set of values."""
         return frozenset()
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
@@ -67,14 +67,14 @@ class SiblingsModel:
         adds: dict[Hashable, list[int]] = {}
         removes: dict[Hashable, list[int]] = {}
         effects = [_effect(operation) for operation in operations]
-        for place, (seen, added) in enumerate(effects):
+        for index, (seen, added) in enumerate(effects):
             for value in added:
-                adds.setdefault(value, []).append(place)
+                adds.setdefault(value, []).append(index)
             for value in seen if added else ():
-                removes.setdefault(value, []).append(place)
+                removes.setdefault(value, []).append(index)
         needed = list(kept)
-        for place in needed:
-            seen, added = effects[place]
+        for index in needed:
+            seen, added = effects[index]
             for value in added or seen:
                 needed.extend((removes if added else adds).pop(value, ()))
         return set(needed) - kept
@@ -92,7 +92,7 @@ class SiblingsModel:
 
 
 def _effect(operation: Operation) -> tuple[Values, Values]:
-    """Returns the values seen and the value added, which a read lacks."""
+    """Returns two sets: the values that the operation saw, and the value that it added (empty for a read)."""
     if operation.f == "read":
         return frozenset(map(freeze, operation.result or ())), frozenset()
     return frozenset(map(freeze, operation.value["replaces"])), frozenset({freeze(operation.value["value"])})

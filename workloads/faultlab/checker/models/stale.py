@@ -1,9 +1,12 @@
 """The model `stale-reads`: the guarantees of a store whose members answer reads from their own memory.
 
-Writes go through the log, so without the reads each key must have an order as `mixed` has it: a register, a
-list or a counter. A read may be late by any amount, so it is asked only that what it shows was there once, by
-what was begun before it completed: a register's value that some write or cas offered, the beginning of a list
-in one order of its appends, a number that so many incr had made. (What certainly failed offered nothing.)
+Writes go through the log, so without the reads each key must be linearizable as in `mixed`: as a register, a
+list or a counter. A read may be arbitrarily stale. It must only return a state that can have existed, through
+operations that began before the read completed and did not certainly fail:
+
+- for a register, a value of some write or cas;
+- for a list, a prefix of one order of its appends;
+- for a counter, a number that enough increments can have made.
 """
 
 import math
@@ -18,12 +21,14 @@ from faultlab.history.operations import Operation
 
 
 class StaleReadsModel(MixedModel):
-    """`mixed`, where reads may return anything that was ever there."""
+    """Like `mixed`, but a read may return any state that ever existed."""
 
     name = "stale-reads"
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """The writes' search, where no read is from thin air."""
+        """Returns the search for an order of the writes, or a failed search if a read returned a value out of
+        thin air.
+        """
         updates = [operation for operation in operations if operation.f != "read"]
         reads = [
             operation
@@ -36,7 +41,7 @@ class StaleReadsModel(MixedModel):
         return _NoOrder() if phantom else super().search(updates)
 
     def searches_from_any(self, _operations: Sequence[Operation]) -> list[Search] | None:
-        """None: a read may be of any earlier time, so no window that starts later convicts it."""
+        """Returns None: a read may show any earlier state, so no later window can prove it wrong."""
         return None
 
     def phantom_read(self, _operations: Sequence[Operation]) -> Operation | None:
@@ -44,43 +49,49 @@ class StaleReadsModel(MixedModel):
         return None
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """Reads are not ordered; see `search`."""
+        """Applies a write, and leaves the state unchanged for a read, which is not ordered (see `search`)."""
         return state if operation.f == "read" else super().step(state, operation)
 
 
 def _value_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
-    offers: dict[Hashable, list[Operation]] = {}
+    writers: dict[Hashable, list[Operation]] = {}
     for operation in updates:
         value = operation.value[1] if operation.f == "cas" else operation.value
-        offers.setdefault(freeze(value), []).append(operation)
-    return not all(begun_before(read, offers.get(freeze(read.result), ())) for read in reads)
+        writers.setdefault(freeze(value), []).append(operation)
+    return not all(begun_before(read, writers.get(freeze(read.result), ())) for read in reads)
 
 
 def _list_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
-    begun: dict[str, list[Operation]] = {}
+    appends_by_value: dict[str, list[Operation]] = {}
     for operation in updates if reads else ():
         if operation.f != "append" or not operation.value.endswith(",") or "," in operation.value[:-1]:
             raise refuse(operation, "stale-reads takes lists of appends that each end in their only comma")
-        begun.setdefault(operation.value, []).append(operation)
-    shown = ""
+        appends_by_value.setdefault(operation.value, []).append(operation)
+    longest_read = ""
     values: list[str] = []
     for read in sorted(reads, key=lambda read: len(str(read.result))):
-        if not isinstance(read.result, str) or not read.result.startswith(shown):
+        if not isinstance(read.result, str) or not read.result.startswith(longest_read):
             return True
-        shown = read.result
-        values = [f"{value}," for value in shown.split(",")[:-1]]
-        if "".join(values) != shown or not all(begun_before(read, begun.get(value, ())) for value in values):
+        longest_read = read.result
+        values = [f"{value}," for value in longest_read.split(",")[:-1]]
+        if "".join(values) != longest_read or not all(
+            begun_before(read, appends_by_value.get(value, ())) for value in values
+        ):
             return True
     for value in values:
-        if len(begun[value]) > 1:
-            raise refuse(begun[value][1], f"{value!r} is appended twice; stale-reads needs unique values")
-    return len(set(values)) < len(values) or _overtakes([begun[value][0] for value in values], updates)
+        if len(appends_by_value[value]) > 1:
+            raise refuse(
+                appends_by_value[value][1], f"{value!r} is appended twice; stale-reads needs unique values"
+            )
+    return len(set(values)) < len(values) or _overtakes(
+        [appends_by_value[value][0] for value in values], updates
+    )
 
 
 def _overtakes(listed: Sequence[Operation], appends: Sequence[Operation]) -> bool:
     """Whether one of the `listed` appends began after the end of one that is listed later, or not at all."""
-    unlisted = {each.index for each in appends} - {each.index for each in listed}
-    first_ended = min((each for each in appends if each.index in unlisted), key=_end, default=None)
+    unlisted = {op.index for op in appends} - {op.index for op in listed}
+    first_ended = min((op for op in appends if op.index in unlisted), key=_end, default=None)
     for append in reversed(listed):
         if (
             first_ended is not None
@@ -101,13 +112,13 @@ def _number_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operatio
         if operation.f != "incr" or operation.value not in (None, 1):
             raise refuse(operation, "stale-reads takes counters that only go up by 1")
     starts = sorted(operation.start for operation in updates)
-    own: dict[int | str, list[Operation]] = {}
+    updates_by_process: dict[int | str, list[Operation]] = {}
     for operation in sorted(updates, key=lambda operation: operation.index):
-        own.setdefault(operation.process, []).append(operation)
+        updates_by_process.setdefault(operation.process, []).append(operation)
     for read in reads:
         assert read.end is not None
         begun = bisect_right(starts, read.end)
-        later = own.get(read.process, [])
+        later = updates_by_process.get(read.process, [])
         for operation in later[bisect_right(later, read.index, key=lambda operation: operation.index) :]:
             if operation.start > read.end:
                 break
@@ -118,13 +129,13 @@ def _number_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operatio
 
 
 def _counted_later(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
-    """Whether a read shows a number that the counter can have reached only after the read.
+    """Returns whether a read shows a number that the counter can have reached only after the read.
 
-    The answer of an incr says which step it made. The other steps were made by unanswered ones, at the
-    earliest in the order in which those began.
+    The reply to an incr says which step it made. The other steps were made by increments without a reply, at
+    the earliest in the order in which those began.
     """
-    answered = {str(each.result): each.start for each in updates if each.result is not None}
-    others = iter(sorted(each.start for each in updates if each.result is None))
+    answered = {str(op.result): op.start for op in updates if op.result is not None}
+    others = iter(sorted(op.start for op in updates if op.result is None))
     reached = [-math.inf]
     for count in range(1, len(updates) + 1):
         start = answered[str(count)] if str(count) in answered else next(others, math.inf)
@@ -137,7 +148,7 @@ _CHECKS = {"mixed": _value_from_thin_air, "append": _list_from_thin_air, "kv": _
 
 
 class _NoOrder:
-    """The search that has already failed."""
+    """A search that has already failed."""
 
     explored = 0
     furthest = 0

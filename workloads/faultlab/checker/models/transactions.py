@@ -24,7 +24,7 @@ class Step(NamedTuple):
 
 
 def steps_of(operation: Operation, known: Sequence[str] = ("r", "w")) -> list[tuple[str, str, Any]]:
-    """Returns a transaction's steps; its reads only if it was answered. Raises HistoryError."""
+    """Returns a transaction's steps, including its reads only if it got a reply. Raises HistoryError."""
     answered = operation.outcome == "ok" and operation.result is not None
     steps = operation.result if answered else operation.value or []
     if not isinstance(steps, list) or not all(
@@ -48,7 +48,7 @@ def _frozen(operation: Operation) -> tuple[Step, ...]:
 
 
 class TransactionsModel:
-    """The state is the set of (key, value) pairs."""
+    """Transactions over registers. The state is the set of (key, value) pairs."""
 
     name = "txn"
 
@@ -60,7 +60,7 @@ class TransactionsModel:
         return keys if keys and operation.key is None else (operation.key,)
 
     def reads_only(self, operation: Operation) -> bool:
-        """Whether no step writes."""
+        """Returns whether none of the transaction's steps writes."""
         return all(f == "r" for f, _, _ in steps_of(operation))
 
     def search(self, operations: Sequence[Operation]) -> Search:
@@ -73,7 +73,7 @@ class TransactionsModel:
         return None
 
     def initial(self) -> Hashable:
-        """The store starts empty."""
+        """Returns the empty store."""
         return frozenset()
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
@@ -87,18 +87,18 @@ class TransactionsModel:
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns the writers of the values that kept transactions read, transitively."""
         writers, needed = _writers(operations), list(kept)
-        for place in needed:
-            for step in _frozen(operations[place]):
+        for index in needed:
+            for step in _frozen(operations[index]):
                 needed.extend(writers.pop(step, ()))
         return set(needed) - kept
 
     def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds a transaction that read a value which nobody had begun to write."""
         writers = _writers(operations)
-        for place, operation in enumerate(operations):
+        for index, operation in enumerate(operations):
             for step in _frozen(operation):
                 sources = writers.get(step, ())
-                if step.f == "w" or step.value is None or place in sources:
+                if step.f == "w" or step.value is None or index in sources:
                     continue
                 if not begun_before(operation, [operations[source] for source in sources]):
                     return operation
@@ -108,10 +108,10 @@ class TransactionsModel:
 def _writers(operations: Sequence[Operation]) -> dict[Step, list[int]]:
     """Maps each possible read to the transactions that wrote its value."""
     writers: dict[Step, list[int]] = {}
-    for place, operation in enumerate(operations):
+    for index, operation in enumerate(operations):
         for step in _frozen(operation):
             if step.f == "w":
-                writers.setdefault(step._replace(f="r"), []).append(place)
+                writers.setdefault(step._replace(f="r"), []).append(index)
     return writers
 
 

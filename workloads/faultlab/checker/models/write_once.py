@@ -18,25 +18,25 @@ from faultlab.checker.values import freeze, in_json, thaw
 from faultlab.history.operations import Operation
 
 _OPEN: tuple[Hashable, ...] = ()
-"""The state in which nothing is chosen; else it is the value, frozen, in a tuple."""
+"""The state in which nothing is chosen. Every other state is the chosen value, frozen, in a tuple."""
 _ANY = "any"
 """An unknown state, which the first operation determines."""
 
 
 class _Kind(NamedTuple):
     proposed: tuple[Hashable, ...]
-    """Empty for a read."""
+    """The proposed value in a tuple; empty for a read."""
     observed: tuple[Hashable, ...] | None
     """The state that the reply revealed; None without a reply."""
 
 
 class WriteOnceModel:
-    """One decision a key."""
+    """One consensus decision per key."""
 
     name = "write-once"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """The one key."""
+        """Validates the operation and returns its key."""
         if operation.f not in ("read", "propose"):
             raise refuse(operation, f"the model write-once knows read, propose, not {operation.f}")
         if operation.f == "propose" and operation.value is None:
@@ -46,7 +46,7 @@ class WriteOnceModel:
         return (operation.key,)
 
     def reads_only(self, operation: Operation) -> bool:
-        """Whether it is a read."""
+        """Returns whether the operation is a read."""
         return operation.f == "read"
 
     def search(self, operations: Sequence[Operation]) -> Search:
@@ -54,28 +54,30 @@ class WriteOnceModel:
         return _search(operations, _OPEN)
 
     def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
-        """One search is enough."""
+        """Returns a single search, from an unknown state that the first operation determines."""
         return [_search(operations, _ANY)]
 
     def initial(self) -> Hashable:
-        """Nothing is chosen."""
+        """Returns the state in which nothing is chosen."""
         return _OPEN
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
-        """The value that is chosen, frozen, in a tuple; empty where none is."""
+        """Applies the operation to a state: the chosen value, frozen, in a tuple that is empty if none is
+        chosen.
+        """
         return _step(state, _kind_of(operation))
 
     def show(self, state: Any) -> str:
-        """The value as JSON."""
+        """Formats the chosen value as JSON."""
         return in_json(thaw(state[0])) if state else "that nothing is chosen"
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns all proposals of values that kept operations returned: any of them may have won."""
-        returned = {_kind_of(operations[place]).observed for place in kept}
+        returned = {_kind_of(operations[index]).observed for index in kept}
         return {
-            place
-            for place, operation in enumerate(operations)
-            if place not in kept and operation.f == "propose" and _kind_of(operation).proposed in returned
+            index
+            for index, operation in enumerate(operations)
+            if index not in kept and operation.f == "propose" and _kind_of(operation).proposed in returned
         }
 
     def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
@@ -109,7 +111,7 @@ def _step(state: Any, kind: Any) -> Hashable | None:
 def _search(operations: Sequence[Operation], start: Hashable) -> Search:
     kinds = [_kind_of(operation) for operation in operations]
     seen = {kind.observed for kind in kinds}
-    calls = []
+    calls: list[Call] = []
     for kind, operation in zip(kinds, operations, strict=True):
         proposed, observed = kind
         # A proposal that returned another value only read the chosen one.

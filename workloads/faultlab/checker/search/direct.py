@@ -31,9 +31,9 @@ class _Register:
 
     def __init__(self) -> None:
         self.alone: Event | None = None
-        """The open invocation, if no other has been open beside it."""
+        """The open invocation, if no other has been open at the same time."""
         self.overlapping: dict[int | str, tuple[int, Event]] = {}
-        """Otherwise the start and the invocation of each process."""
+        """The start and the invocation of each process's open operation, if operations overlap."""
         self.value: Hashable = None
         """The present value; NO_VALUE if it depends on the order of the accesses."""
         self.recorded: Hashable = None
@@ -43,7 +43,7 @@ class _Register:
         """Numbers the starts and ends of the accesses."""
 
     def overlap(self, invoke: Event) -> None:
-        """Opens an operation beside others."""
+        """Opens an operation while others are open."""
         if self.alone is not None:
             self.overlapping[self.alone.process] = (self.end_run(), self.alone)
             self.alone = None
@@ -74,7 +74,10 @@ class _Register:
 
 
 def prove_registers(events: Sequence[Event], *, cas: bool) -> tuple[int, int] | None:
-    """The numbers of operations and keys of a history that is proven valid; None if it is not proven."""
+    """Tries to prove a history valid.
+
+    Returns its numbers of operations and of keys, or None if it is not proven.
+    """
     registers: defaultdict[str | None, _Register] = defaultdict(_Register)
     count = _apply(events, registers, cas=cas)
     if count is None or None in registers:  # Without a key, the values may be [key, value] tuples.
@@ -163,7 +166,7 @@ def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, c
 
 
 def _given_up(opened: dict[int | str, _Register | None], events: Sequence[Event]) -> Iterator[Event]:
-    """An `info` for each operation that is still open when this generator starts."""
+    """Yields an `info` for each operation that is still open when this generator starts."""
     for process, register in list(opened.items()):
         if register is not None:
             invoke = register.alone or register.overlapping[process][1]

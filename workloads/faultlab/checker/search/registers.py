@@ -1,31 +1,33 @@
 """The search for histories of one register: read, write, compare-and-set (a mutex is one as well).
 
-Wing and Gong's search ("Testing and Verifying Concurrent Objects", 1993) with Lowe's memoisation
-("Testing for Linearizability", 2017): depth first over configurations (which operations are in the
-order, state), each visited once. An operation is a pair (need, make): it happens only in state
-`need` (NOTHING: in any) and leaves `make` (NOTHING: what was there). What is cut off, and why
-nothing is lost:
+It is Wing and Gong's search ("Testing and Verifying Concurrent Objects", 1993) with Lowe's memoisation
+("Testing for Linearizability", 2017): depth first over configurations, each visited once. A configuration is
+the set of operations that are already ordered, and the state. An operation is a pair (need, make): it can
+happen only in state `need` (in any, if NOTHING), and leaves the state `make` (unchanged, if NOTHING). An
+operation is *pending* until it is ordered.
 
-1. *Reads at once.* A read that may come next and agrees with the state comes next, with no alternative:
-   whatever order completes the history, moving the read to the front changes no state, and no
-   operation that is still out returned before it was invoked. (This holds for reads only: a write of the
-   value that is there already may be needed later, to make that value again.)
-2. *Info last.* An operation that may never have happened need not be in the order. Where the next operation
-   after it does not need the value it makes, it can be left out; so it is placed only where an
-   operation that may come next needs that value.
-3. *Twins.* Of open operations with the same need and make, the one that returns first goes first, and
-   certain ones before info ones: in any order that does otherwise the two can be exchanged. Of info
-   twins the earliest invoked is used first.
+These rules prune the search, each with the reason why it loses nothing:
+
+1. *Reads at once.* A read that may come next and agrees with the state comes next, with no alternative.
+   Whatever order completes the history, moving the read to the front changes no state, and no pending
+   operation returned before it was invoked. (This is true only of reads: a write of the current value may be
+   needed later, to make that value again.)
+2. *Info last.* An operation that may never have happened need not be in the order. If the next operation
+   after it does not need the value that it makes, it can be left out. So it is placed only where an operation
+   that may come next needs that value.
+3. *Twins.* Of open operations with the same need and make, the one that returns first goes first, and certain
+   ones go before info ones: in any order that does otherwise, the two can be exchanged. Of info twins, the
+   earliest invoked is used first.
 4. *Dominance.* A configuration that used a superset of another's info operations, all else being equal,
    reaches nothing that the other does not: info operations are never forced.
-5. *The last chance to be read.* Where an operation that is still out needs the present value, and
-   nothing that is still out can make it again, the value must not be overwritten before.
-6. *Dead values.* A value that no operation still out needs is as good as any other such value (DEAD). Dead
-   writes that may come next are put directly before the next overwriting, where nobody sees them.
+5. *The last chance to be read.* If a pending operation needs the current value, and no pending operation can
+   make it again, the value must not be overwritten before that operation.
+6. *Dead values.* All values that no pending operation needs are equivalent (DEAD). Dead writes that may come
+   next are put directly before the next overwrite, where nobody sees them.
 
-`links` say of an operation after which other it comes although their times touch, because one process did
-both. It may come next only when that one is in. All of the above moves operations forward, where this is
-kept, except for exchanging twins, which also moves one back: that one must not have another linked to it.
+`links` map an operation to the one that it must follow although their times touch, because one process did
+both. It may come next only when that one is ordered. All of the rules move operations forward, which keeps
+the links, except that exchanging twins also moves one back: that one must not have another linked to it.
 """
 
 import time
@@ -52,14 +54,14 @@ class Step(NamedTuple):
     make: int
     start: int
     end: int | None
-    """None: it may take effect at any time after `start`, or never."""
+    """The time of the return; None if the step may take effect at any time after `start`, or never."""
 
 
 class RegisterSearch:
-    """Searches for an order of `steps`; `run` may be called until it has an answer.
+    """Searches for an order of `steps`. `run` may be called repeatedly until it has an answer.
 
-    It starts from value `initial`, or where that is None from any value at all: the search then begins in
-    a state of its own, START, that any value which an operation needs may replace, and which never returns.
+    It starts from the value `initial`. If that is None, it starts from any value at all: it begins in a
+    special start state, which any value that an operation needs may replace, and which never comes back.
     """
 
     def __init__(
@@ -70,7 +72,7 @@ class RegisterSearch:
         )
         maybe = sorted((step.start, number) for number, step in enumerate(steps) if step.end is None)
         self.numbers = [number for _, _, number in certain]
-        """For each return, the step's place in `steps`."""
+        """The index in `steps` of each step that returned, in the order of the returns."""
         self.ends = [end for end, _, _ in certain if end is not None]
         self.timeline = Timeline([start for _, start, _ in certain], self.ends, [start for start, _ in maybe])
         self._links = Links(links, self.numbers, [number for _, number in maybe])
@@ -92,7 +94,7 @@ class RegisterSearch:
 
     def _study_infos(self, infos: list[Step]) -> None:
         self._info_by_make: dict[int, list[int]] = {}
-        """For each class of info twins, keyed by what it makes: the class numbers."""
+        """Maps a value to the numbers of the classes of info twins that make it."""
         self._info_classes: list[tuple[int, int, list[int]]] = []
         classes: dict[tuple[int, int], int] = {}
         for number, info in enumerate(infos):
@@ -106,6 +108,7 @@ class RegisterSearch:
         self._conditional = [twin for twin, (need, _, _) in enumerate(self._info_classes) if need != NOTHING]
 
     def _study_values(self, initial: int | None) -> None:
+        """Records, for each value, the operations that need it and the last one that can make it again."""
         makers = [int(initial is None or value == initial) for value in range(self._states)]
         last_maker = [-1] * self._states
         self._observers: list[list[int]] = [[] for _ in range(self._states)]
@@ -133,9 +136,9 @@ class RegisterSearch:
         return _ENTRY_BYTES * (len(self._visited) + len(self._stack)) + self.timeline.memory_bytes
 
     def run(self, budget: int, deadline: float) -> bool | None:
-        """Explores up to `budget` configurations more, until time.monotonic() is past `deadline`.
+        """Explores up to `budget` more configurations, or until `time.monotonic()` is past `deadline`.
 
-        True: there is an order. False: there is none. None: not known yet.
+        Returns True if there is an order, False if there is none, and None if that is not known yet.
         """
         stack = self._stack
         limit = self.explored + budget
@@ -157,7 +160,9 @@ class RegisterSearch:
         return False
 
     def _settle(self, frontier: int, mask: int, state: int, used: int) -> _Configuration | None:
-        """Moves the frontier over what is in the order, and puts in reads and dead writes (1, 6)."""
+        """Moves the frontier past ordered operations, and orders reads and dead writes at once (rules 1 and
+        6).
+        """
         count, bits, opened = self.timeline.count, self.timeline.bits, self.timeline.open
         needs, makes, last_observer = self.needs, self.makes, self._last_observer
         links = self._links if self._links.any else None
@@ -206,13 +211,13 @@ class RegisterSearch:
     def _placed_writes(
         self, frontier: int, mask: int, state: int, used: int, waiting: list[int], dead: int
     ) -> list[_Configuration]:
-        """Returns the configurations after each certain write that may come next (3, 6).
+        """Returns the configurations after each certain write that may come next (rules 3 and 6).
 
         The first write of the value that the next return needs is the most promising, and comes last.
         """
         bits, needs, makes = self.timeline.bits, self.needs, self.makes
         followed = self._links.followed
-        wanted = needs[frontier]
+        needed_next = needs[frontier]
         best: _Configuration | None = None
         twins: set[tuple[int, int]] = set()
         candidates: list[_Configuration] = []
@@ -227,7 +232,7 @@ class RegisterSearch:
             twins.add((need, make))
             absorbed = dead if need == NOTHING else 0
             successor = (frontier, mask | bits[index] | absorbed, make, used)
-            if make == wanted and best is None:
+            if make == needed_next and best is None:
                 best = successor
             else:
                 candidates.append(successor)
@@ -237,7 +242,9 @@ class RegisterSearch:
         return candidates
 
     def _forced(self, frontier: int, mask: int, state: int) -> int:
-        """The only operation that may overwrite the state (5); -1: any may; _NEVER: none may."""
+        """Returns the only operation that may overwrite the state (rule 5); -1 if any may, and _NEVER if none
+        may.
+        """
         if self._last_maker[state] >= frontier:
             return -1
         bits, opens = self.timeline.bits, self.timeline.opens
@@ -255,17 +262,19 @@ class RegisterSearch:
     def _placed_infos(
         self, frontier: int, mask: int, state: int, used: int, waiting: list[int], dead: int
     ) -> list[_Configuration]:
-        """Returns the configurations after each info operation whose value may be needed next (2, 3)."""
+        """Returns the configurations after each info operation whose value may be needed next (rules 2 and
+        3).
+        """
         if not self._info_classes and state != self._start:
             return []
-        wanted = {self.needs[index] for index in waiting}
+        needed_values = {self.needs[index] for index in waiting}
         for twin in self._conditional:
             if self._next_info(twin, frontier, mask, used) is not None:
-                wanted.add(self._info_classes[twin][0])
-        wanted -= {NOTHING, state}
+                needed_values.add(self._info_classes[twin][0])
+        needed_values -= {NOTHING, state}
         certain = {(self.needs[index], self.makes[index]) for index in waiting}
-        result = []
-        for value in sorted(wanted, key=lambda value: (value == self.needs[frontier], value)):
+        result: list[_Configuration] = []
+        for value in sorted(needed_values, key=lambda value: (value == self.needs[frontier], value)):
             if state == self._start:
                 result.append((frontier, mask, value, used))
             for twin in self._info_by_make.get(value, ()):
@@ -279,6 +288,7 @@ class RegisterSearch:
         return result
 
     def _next_info(self, twin: int, frontier: int, mask: int, used: int) -> int | None:
+        """Returns the first unused info operation of a class of twins that may come next, or None."""
         for number in self._info_classes[twin][2]:
             if used >> number & 1:
                 continue

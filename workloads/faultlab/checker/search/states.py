@@ -1,10 +1,11 @@
 """The search for histories of any object that a step function describes: strings, several keys at once.
 
-The same search as in `registers`, with states of any kind (interned, so that configurations stay small
-integers) and transitions computed once for each (state, kind of operation). Of that module's
-arguments 1 (reads at once), 3 (twins) and 4 (dominance) hold for every object and are used here; 2
-becomes: an info operation is placed only where the next one would end otherwise (fail, or leave another
-state) without it, else it can be left out. Models may add `doomed`: states from which no order can go on.
+It is the same search as in `registers`, with states of any kind. States are interned, so that configurations
+stay small integers, and each transition is computed once per state and kind of operation.
+
+That module's rules 1 (reads at once), 3 (twins) and 4 (dominance) are true of every object, and are used
+here. Rule 2 becomes: an info operation is placed only where the next operation would otherwise fail or leave
+another state. Models may add `doomed`, which recognises states from which no order can continue.
 """
 
 import sys
@@ -17,9 +18,9 @@ from faultlab.checker.search.visited import Visited
 
 State = Hashable
 StepFunction = Callable[[State, Hashable], State | None]
-"""(state, kind) -> the state after, or None where that kind cannot happen. None is no state."""
+"""Maps (state, kind) to the next state, or to None if that kind cannot happen. None is never a state."""
 DoomedFunction = Callable[[State, int, int], bool]
-"""(state, frontier, mask) -> whether what is still out can certainly not be put in order."""
+"""Maps (state, frontier, mask) to whether the remaining operations certainly cannot be ordered."""
 
 _IMPOSSIBLE = -1
 _FREE = -1
@@ -27,10 +28,10 @@ _ENTRY_BYTES = 350
 
 
 class Call(NamedTuple):
-    """One operation: calls of one kind (arguments and answer) step alike.
+    """One operation. Calls of the same `kind` (arguments and result) have the same transitions.
 
-    `reads` declares that the kind leaves every state as it is in which it can happen (states that stand for
-    unknown ones excepted: there it may say which one it was).
+    `reads` declares that the kind leaves unchanged every state in which it can happen. The exception is a
+    state that stands for an unknown value, which the read may reveal.
     """
 
     kind: Hashable
@@ -86,9 +87,9 @@ class StateSearch:
         )
 
     def run(self, budget: int, deadline: float) -> bool | None:
-        """Explores up to `budget` configurations more, until time.monotonic() is past `deadline`.
+        """Explores up to `budget` more configurations, or until `time.monotonic()` is past `deadline`.
 
-        True: there is an order. False: there is none. None: not known yet.
+        Returns True if there is an order, False if there is none, and None if that is not known yet.
         """
         stack = self._stack
         limit = self.explored + budget
@@ -109,6 +110,7 @@ class StateSearch:
         return False
 
     def _next(self, state: int, kind: int) -> int:
+        """Returns the number of the state after a call of this kind, or _IMPOSSIBLE. Results are cached."""
         known = self._transitions[kind].get(state)
         if known is not None:
             return known
@@ -124,7 +126,10 @@ class StateSearch:
         return number
 
     def _settle(self, frontier: int, mask: int, state: int, before: int) -> tuple[int, int, int]:
-        """Moves the frontier over what is in the order, and puts in reads."""
+        """Moves the frontier past ordered operations, and orders reads at once.
+
+        Returns (frontier, mask, before).
+        """
         count, bits, kind_of = self.timeline.count, self.timeline.bits, self._kind_of
         reads = self._reads
         links = self._links if self._links.any else None
@@ -146,11 +151,11 @@ class StateSearch:
     def _push_successors(self, frontier: int, mask: int, state: int, before: int, used: int) -> None:
         """Pushes the successor configurations, the most promising last so that it is popped first.
 
-        `before` is the state in which an info operation was just placed (_FREE: none was): then only
-        operations may follow that end otherwise without it.
+        `before` is the state in which an info operation was just placed, or _FREE if none was. After an info
+        operation, only operations may follow that would have had another outcome without it.
         """
         bits, kind_of = self.timeline.bits, self._kind_of
-        wanted = kind_of[frontier]
+        next_kind = kind_of[frontier]
         links = self._links
         kinds: set[int] = set()
         certain: list[tuple[int, int, int, int, int]] = []
@@ -169,9 +174,9 @@ class StateSearch:
         self._push_infos(frontier, mask, state, before, used, kinds)
         promising = next(
             (
-                place
-                for place, successor in enumerate(certain)
-                if self._next(successor[2], wanted) != _IMPOSSIBLE
+                position
+                for position, successor in enumerate(certain)
+                if self._next(successor[2], next_kind) != _IMPOSSIBLE
             ),
             None,
         )
@@ -183,8 +188,11 @@ class StateSearch:
     def _push_infos(
         self, frontier: int, mask: int, state: int, before: int, used: int, certain: set[int]
     ) -> None:
-        """Info operations, those first that let the next return happen; none of `certain` kinds."""
-        wanted = self._kind_of[frontier]
+        """Pushes the configurations after info operations, except those of the kinds in `certain`.
+
+        Those that enable the next return are pushed last, so that they are tried first.
+        """
+        next_kind = self._kind_of[frontier]
         promising: list[tuple[int, int, int, int, int]] = []
         for kind, numbers in self._infos.items():
             if kind in certain:
@@ -196,14 +204,16 @@ class StateSearch:
             if after in (_IMPOSSIBLE, state) or (before != _FREE and self._next(before, kind) == after):
                 continue
             successor = (frontier, mask, after, state, used | 1 << number)
-            if self._next(after, wanted) != _IMPOSSIBLE:
+            if self._next(after, next_kind) != _IMPOSSIBLE:
                 promising.append(successor)
             else:
                 self._stack.append(successor)
         self._stack.extend(promising)
 
     def _next_info(self, twins: Sequence[int], frontier: int, mask: int, used: int) -> int | None:
-        """The first that may come next, of info operations of one kind in order of their invocation."""
+        """Returns the first of `twins`, info operations of one kind in invocation order, that may come next;
+        or None.
+        """
         for number in twins:
             if used >> number & 1:
                 continue

@@ -1,14 +1,14 @@
 """The real-time order of one partition's operations, as a search needs it.
 
-A search walks over the *returns* of the operations that certainly happened, numbered 0..n-1 in the
-order in which they returned. At frontier f all operations before f are in the order already, and f
-must be the next that is made to fit. Those that may come next are the operations open at f: invoked
-no later than f returned (equal times are concurrent), and not yet in the order.
+A search walks over the *returns* of the operations that certainly happened, numbered 0..n-1 in the order in
+which they returned. At frontier f, all operations before f are already ordered, and f is the next that must
+be made to fit. The operations that may come next are those open at f: invoked no later than f returned (equal
+times are concurrent), and not yet ordered.
 
-Lowe's memoisation remembers (set of operations in the order, state). Since everything before f is in
-and everything that is not open at f is out, (f, which of the open ones are in) says the same; each
-open operation holds a slot, one bit of a small mask, from its invocation to its return. So the bitset
-is as wide as the concurrency, not as the history.
+Lowe's memoisation remembers the set of ordered operations and the state. Everything before f is ordered, and
+nothing later is unless it is open at f. So f and the set of open operations that are ordered say the same.
+Each open operation occupies a slot, one bit of a small mask, from its invocation to its return. So the bit
+set is as wide as the concurrency, not as the history.
 """
 
 import heapq
@@ -19,19 +19,19 @@ from collections.abc import Mapping, Sequence
 class Timeline:
     """Slots and open sets for operations given by their starts and ends (ends in ascending order).
 
-    `infos` are the starts of the operations that may take effect at any later time or never: they hold no
-    slot; `info_from[i]` is the first frontier at which the i-th may be used (n if there is none).
+    `infos` are the starts of the operations that may take effect at any later time or never. They occupy no
+    slot. `info_from[i]` is the first frontier at which the i-th of them may be used (n if there is none).
     """
 
     def __init__(self, starts: Sequence[int], ends: Sequence[int], infos: Sequence[int]) -> None:
         count = len(starts)
         self.count = count
         self.opens = [bisect_left(ends, start) for start in starts]
-        """For each operation, the first frontier at which it is open."""
+        """The first frontier at which each operation is open."""
         self.info_from = [bisect_left(ends, start) for start in infos]
         self.bits = [0] * count
         self.open: list[tuple[int, ...]] = []
-        """For each frontier, the operations that are open there, earliest return first."""
+        """The operations that are open at each frontier, earliest return first."""
         self.width = 0
         self._assign(starts)
 
@@ -66,27 +66,29 @@ class Timeline:
 class Links:
     """Operations that must wait for another one although their times allow either order.
 
-    `links` has places among the operations searched; `numbers` has the place of each return, `infos` that
-    of each operation that may never have happened.
+    `links` maps indexes among the searched operations to their predecessors' indexes. `numbers` has the index
+    of each return, and `infos` that of each operation that may never have happened.
     """
 
     def __init__(self, links: Mapping[int, int], numbers: Sequence[int], infos: Sequence[int]) -> None:
         self.any = bool(links)
         """Whether there are any links to check."""
-        returns = {place: index for index, place in enumerate(numbers)} if links else {}
-        self._before = {returns[place]: returns[b] for place, b in links.items() if place in returns}
+        returns = {position: index for index, position in enumerate(numbers)} if links else {}
+        self._before = {
+            returns[position]: returns[before] for position, before in links.items() if position in returns
+        }
         self._before_info = {
-            number: returns[links[place]] for number, place in enumerate(infos) if place in links
+            number: returns[links[position]] for number, position in enumerate(infos) if position in links
         }
         self.followed = frozenset((*self._before.values(), *self._before_info.values()))
         """The operations that another one waits for."""
 
     def may_follow(self, index: int, frontier: int, mask: int, bits: Sequence[int]) -> bool:
-        """Whether what the operation waits for is in the order."""
+        """Returns whether the operation's predecessor, if it has one, is already ordered."""
         before = self._before.get(index, -1)
         return before < frontier or bool(mask & bits[before])
 
     def info_may_follow(self, number: int, frontier: int, mask: int, bits: Sequence[int]) -> bool:
-        """Whether the predecessor of an info operation is in the order."""
+        """Returns whether an info operation's predecessor, if it has one, is already ordered."""
         before = self._before_info.get(number, -1)
         return before < frontier or bool(mask & bits[before])

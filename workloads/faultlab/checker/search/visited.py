@@ -1,7 +1,7 @@
 """The visited set of a search: Lowe's memoisation, with dominance over the info operations used.
 
 Two configurations that agree in everything but the info operations they have put in are not equal: the one
-that used fewer can do all that the other can. So of each only the least sets are kept, as bit masks.
+that used fewer can do all that the other can. So only the minimal sets are kept, as bit masks.
 """
 
 from collections.abc import Hashable
@@ -11,7 +11,7 @@ K = TypeVar("K", bound=Hashable)
 
 
 class Visited(Generic[K]):
-    """Configurations by key, each with the least sets of used info operations that reached it."""
+    """Configurations by key, each with the minimal sets of used info operations that reached it."""
 
     __slots__ = ("_least",)
 
@@ -22,7 +22,7 @@ class Visited(Generic[K]):
         return len(self._least)
 
     def seen(self, key: K, used: int) -> bool:
-        """Whether a configuration at least as good was visited; if not, this one is remembered."""
+        """Returns whether a configuration at least as good was visited. If not, remembers this one."""
         before = self._least.get(key)
         if before is None:
             self._least[key] = used

@@ -13,7 +13,7 @@ from faultlab.history.operations import Operation
 
 _MOST_PENDING = 10
 _LONG = 1_000
-"""From this length on zones are tried first, since backtracking grows with the number of unknown writes."""
+"""The length from which zones are tried first, since backtracking grows with the number of unknown writes."""
 
 _Choice = tuple[int, tuple[Access, ...], Hashable, int]
 """The next access by start, the earlier ones that are not placed yet, the state, and unknown writes used."""
@@ -31,15 +31,15 @@ def register_has_order(operations: Sequence[Operation]) -> bool:
 
 
 def accesses_have_order(accesses: Sequence[Access]) -> bool:
-    """True only if they have an order."""
+    """Returns True only if a register's accesses, sorted by start, are linearizable. False proves nothing."""
     if len(accesses) < _LONG:
         return walk_finds_order(accesses) or bool(zones_have_order(accesses))
-    found = zones_have_order(accesses)
-    return walk_finds_order(accesses) if found is None else found
+    verdict = zones_have_order(accesses)
+    return walk_finds_order(accesses) if verdict is None else verdict
 
 
 def accesses_of(operations: Sequence[Operation]) -> list[Access] | None:
-    """None if one of the operations is not a register's."""
+    """Converts operations to accesses; None if one of the operations is not a register's."""
     accesses: list[Access] = []
     for op in operations:
         f, end = op.f, inf if op.end is None else op.end
@@ -65,7 +65,10 @@ def accesses_of(operations: Sequence[Operation]) -> list[Access] | None:
 
 
 def walk_finds_order(accesses: Sequence[Access]) -> bool:
-    """Applies the accesses in the order of time, with a bounded amount of backtracking where they overlap."""
+    """Returns whether a greedy walk finds an order. False proves nothing.
+
+    It applies the accesses in the order of time, with a bounded amount of backtracking where they overlap.
+    """
     certain, unknown = _by_outcome(accesses)
     count, starts = len(certain), [*[access[0] for access in certain], inf]
     stack: list[_Choice] = [(0, (), None, 0)]
@@ -114,12 +117,16 @@ def _by_outcome(accesses: Sequence[Access]) -> tuple[list[Access], _Unknown]:
 
 
 def _choices(choice: _Choice, horizon: float, unknown: _Unknown) -> list[_Choice]:
-    """The possible next steps, the most promising last. `horizon` is the first end of the pending ones."""
+    """Returns the possible next steps, the most promising last.
+
+    `horizon` is the first end of a pending access.
+    """
     position, pending, state, used = choice
-    choices, fallbacks = [], []
-    for place, (_, _, need, make) in enumerate(pending):
+    choices: list[_Choice] = []
+    fallbacks: list[_Choice] = []
+    for index, (_, _, need, make) in enumerate(pending):
         if need is NO_VALUE or need == state:
-            rest = pending[:place] + pending[place + 1 :]
+            rest = pending[:index] + pending[index + 1 :]
             if make is NO_VALUE:
                 return [(position, rest, state, used)]
             choices.append((position, rest, make, used))

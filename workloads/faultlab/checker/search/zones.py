@@ -19,7 +19,10 @@ Access = tuple[int, float, Hashable, Hashable]
 
 
 def zones_have_order(accesses: Sequence[Access]) -> bool | None:
-    """Whether there is an order from null; None if a value is written twice. No start may equal an end."""
+    """Returns whether the accesses are linearizable from null; None if a value is written twice.
+
+    They must be sorted by start, and no start may equal an end.
+    """
     writers: dict[Hashable, tuple[float, float, Hashable, Hashable]] = {None: (-inf, -inf, NO_VALUE, None)}
     first_return: dict[Hashable, float] = {}
     last_call: dict[Hashable, float] = {}
@@ -37,7 +40,9 @@ def zones_have_order(accesses: Sequence[Access]) -> bool | None:
     # A write with an unknown outcome took effect only if something depends on it.
     values = [value for value, writer in writers.items() if writer[1] != inf]
     pending = {*values, *last_call}
-    heads, successors, values = [], {}, list(pending)
+    heads: list[Hashable] = []
+    successors: dict[Hashable, Hashable] = {}
+    values = list(pending)
     for value in values:
         if value not in writers:
             return False
@@ -50,7 +55,7 @@ def zones_have_order(accesses: Sequence[Access]) -> bool | None:
             pending.add(need)
             values.append(need)
 
-    zones = []
+    zones: list[tuple[float, float, float]] = []
     for value in heads:
         returned, called = inf, -inf
         while value is not NO_VALUE:
@@ -67,6 +72,7 @@ def zones_have_order(accesses: Sequence[Access]) -> bool | None:
 
 
 def _respect_time(zones: Sequence[tuple[float, float, float]]) -> bool:
+    """Returns whether no zone, in this order, returned before an earlier one was last invoked."""
     latest = -inf
     for _, returned, called in zones:
         if returned < latest:
