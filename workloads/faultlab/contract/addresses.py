@@ -17,14 +17,14 @@ def url_host(host: str) -> str:
 
 
 def host_port(host: str, port: int) -> str:
-    """`HOST:PORT` for people, with IPv6 in brackets."""
+    """Formats `HOST:PORT` for people, with an IPv6 address in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def listen_host(host: str) -> str | None:
-    """Converts `host` for an event loop's `create_server`.
+    """Converts `host` for an event loop's `create_server`: the wildcard address becomes None.
 
-    It opens one socket for each family if given None, and passes over a family that the kernel does not have;
-    given `::` it would take no IPv4.
+    Given None, `create_server` opens one socket for each family, and skips a family that the kernel lacks.
+    Given `::`, it would accept no IPv4.
     """
     return None if bare_host(host) == ALL_ADDRESSES else bare_host(host)

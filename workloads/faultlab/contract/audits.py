@@ -10,7 +10,10 @@ from typing import Final, Literal
 import msgspec
 
 TIMEOUT_VARIABLE: Final = "FAULTLAB_AUDIT_TIMEOUT"
-"""In `locustfile.env`: the scenario's `auditTimeout` in seconds. A listener finds what is left of it."""
+"""The variable in `locustfile.env` with the scenario's `auditTimeout` in seconds.
+
+A listener finds the remaining time in it.
+"""
 DEFAULT_TIMEOUT_S: Final = 30.0
 GRACE_S: Final = 10.0
 """The listeners are cut off this much later, so that one which waits for all of its time can still assert."""
@@ -32,7 +35,7 @@ Outcome = Literal[
 `skipped`: it is a coroutine or a generator, which Locust does not run.
 `abandoned`: it returned while the function in `message` had yet to finish.
 `swallowed`: it caught the failure in `message`, and no retry made up for that.
-`alwaysTrue`: it asserted a tuple, at the place in `message`.
+`alwaysTrue`: it asserted a tuple, at the location in `message`.
 """
 
 
@@ -40,17 +43,17 @@ class Audit(msgspec.Struct, frozen=True, rename="camel"):
     """What one audit found in one of the load's processes."""
 
     name: str
-    """Of its function."""
+    """The name of the audit's function."""
     file: str
     line: int
-    """Where it is defined."""
+    """The line at which the function is defined."""
     outcome: Outcome
     message: str = ""
-    """That of the failed assertion, the error of the unanswered call, or the type of the exception."""
+    """The failed assertion's message, the error of the unanswered call, or the type of the exception."""
     place: str = ""
-    """Of the failed assertion: `locustfile.py, line 12`."""
+    """The location of the failed assertion: `locustfile.py, line 12`."""
     reached: tuple[str, ...] = ()
-    """The places of all assertions that it got to."""
+    """The locations of all assertions that the audit reached."""
     process: int | Literal["master"] | None = None
     """A worker's number. None if the load has only one process."""
     time_ms: float = 0.0

@@ -20,4 +20,4 @@ def convincing(answer: object, answers: Collection[object], members: int) -> boo
     honest members may lag behind.
     """
     needed = safe_quorum(members) if answer is None else tolerated(members) + 1
-    return sum(each == answer for each in answers) >= needed
+    return sum(other == answer for other in answers) >= needed

@@ -13,13 +13,13 @@ class Stamp(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     the simulator clocks outlive a crash, and this is the member's name."""
     lamport: int
     vector: dict[str, int]
-    """By host: how many of its steps (events, sends and receipts) lead up to this event. Absent means 0."""
+    """How many steps (events, sends and receipts) of each host lead up to this event. Absent means 0."""
     wall_time: str = ""
     """What the member's own wall clock showed, right or wrong; RFC 3339. Empty in the simulator's traces."""
 
     @property
     def step(self) -> int:
-        """The event's place among the steps of its own host, from 1."""
+        """The event's position among the steps of its own host, from 1."""
         return self.vector.get(self.host, 0)
 
     def happened_before(self, other: "Stamp") -> bool:
@@ -33,9 +33,11 @@ class Stamp(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 def host_labels(hosts: Iterable[str]) -> dict[str, str]:
-    """Readable names, sorted: a member's name for its first host, then `demo-0-life2` and so on."""
+    """Maps each host to a readable name, sorted: the member's name for its first host, then `demo-0-life2`
+    and so on.
+    """
     lives: dict[str, int] = {}
-    labels = {}
+    labels: dict[str, str] = {}
     for host in sorted(set(hosts), key=lambda host: host.partition("@")):
         member = host.partition("@")[0]
         lives[member] = lives.get(member, 0) + 1

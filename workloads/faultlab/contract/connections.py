@@ -13,26 +13,29 @@ CONNECTIONS: Final = "connections"
 PATIENCE_MS: Final = 10_000
 """How long the probe waits for an answer."""
 MOST_ENTRIES: Final = 100_000
-"""Of the attempts in a report; later ones are dropped. Even at worst, that takes five hours."""
+"""The most entries of attempts in a report; later ones are dropped. Even at worst, that takes five hours."""
 
 Outcome = Literal["opened", "refused", "unanswered", "unresolved"]
 """`unanswered`: until the probe gave up, or the load ended. `unresolved`: the name had no address."""
 
 
 class Attempts(msgspec.Struct, array_like=True):
-    """Consecutive, evenly spaced attempts that fared alike."""
+    """Consecutive, evenly spaced connection attempts with the same outcome."""
 
     first_ns: int
     last_ns: int
     count: int
     outcome: Outcome
     waited_ms: int
-    """How long each had certainly gone unanswered. It is a lower bound, so a busy machine cannot raise it."""
+    """How long each attempt had certainly gone unanswered.
+
+    It is a lower bound, so a busy machine cannot raise it.
+    """
 
     def times_ns(self) -> Iterator[int]:
-        """Yields when each began."""
-        for place in range(self.count):
-            yield self.first_ns + (self.last_ns - self.first_ns) * place // max(1, self.count - 1)
+        """Yields when each attempt began."""
+        for index in range(self.count):
+            yield self.first_ns + (self.last_ns - self.first_ns) * index // max(1, self.count - 1)
 
 
 class ConnectionsReport(msgspec.Struct, frozen=True, rename="camel"):

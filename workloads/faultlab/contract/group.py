@@ -12,7 +12,7 @@ from .member import MemberStatus, PeerAddress
 
 
 class GroupMember(PeerAddress, frozen=True, rename="camel", kw_only=True):
-    """One member, and its part in the protocol."""
+    """One member, and its role in the protocol."""
 
     role: str
     """`proposer`, `acceptor` or `learner` of a PaxosGroup."""
@@ -31,14 +31,14 @@ class GroupConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fi
     peer_key_file: str | None = None
     """The key that authenticates members to each other; None disables authentication."""
     break_rule: str | None = None
-    """For tests: a safety rule that all members break."""
+    """A safety rule that all members break, for tests."""
     seed: int | None = None
     """Seeds the protocol's random numbers; None draws a seed and logs it."""
     # Omitted when unset, so that older images still accept the file.
     settings: dict[str, Any] | msgspec.UnsetType = msgspec.UNSET
     """The protocol's own settings."""
     member_rules: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
-    """For tests: the rule that a single member breaks instead of `break_rule`, by member."""
+    """The rule that a single member breaks instead of `break_rule`, by member, for tests."""
     logical_clocks: bool | msgspec.UnsetType = msgspec.UNSET
     """Whether messages and events carry logical clocks."""
 

@@ -1,7 +1,7 @@
 """The scale of the node rows of a heat map, shared by report and terminal.
 
 A hot spot is a node that carries more than the others. On a scale of absolute load, a store that serves more
-after a cure would look hotter than before it.
+after mitigation would look hotter than before it.
 """
 
 from statistics import fmean
@@ -15,7 +15,7 @@ LEVELS: Final = 8
 EVEN: Final = 1.25
 """Below this multiple of the mean a node is at level 1."""
 HOTTEST: Final = 2.75
-"""From this multiple on it is at the highest level."""
+"""The multiple of the mean from which a node is at the highest level."""
 _NOISE: Final = 0.1
 """A share of the highest load of any node. Below it, differences are chance."""
 
@@ -23,16 +23,16 @@ _NOISE: Final = 0.1
 def node_levels(heat: HeatMap) -> dict[str, list[int | None]]:
     """Returns each node's level for each column: None for an unknown load, 0 for none."""
     rows = [row for row in heat.rows if row.group == NODES]
-    columns = [
-        [value for value in column if value is not None] or [0.0]
-        for column in zip(*(row.values for row in rows), strict=True)
-    ]
+    columns: list[list[float]] = []
+    for column in zip(*(row.values for row in rows), strict=True):
+        known = [value for value in column if value is not None]
+        columns.append(known or [0.0])
     noise = _NOISE * max(map(max, columns), default=0.0)
     means = [fmean(column) for column in columns]
-    return {
-        row.name: [_level(value, mean, noise) for value, mean in zip(row.values, means, strict=True)]
-        for row in rows
-    }
+    levels: dict[str, list[int | None]] = {}
+    for row in rows:
+        levels[row.name] = [_level(value, mean, noise) for value, mean in zip(row.values, means, strict=True)]
+    return levels
 
 
 def _level(value: float | None, mean: float, noise: float) -> int | None:

@@ -1,4 +1,4 @@
-"""What the relays of HttpFaults counted, as a run's files have it."""
+"""The counts of the relays of HttpFaults, as they are stored in a run's files."""
 
 import msgspec
 
@@ -22,11 +22,11 @@ class HttpCounts(msgspec.Struct, frozen=True, rename="camel"):
     ended_connections: int = 0
     """Connections that were older than the relay, and that the fault ended."""
     ended_in_use: int = 0
-    """Those of them that may have carried a request."""
+    """The number of ended connections that may have carried a request."""
     direct_connections: int = 0
-    """Those that were still open at the last reading."""
+    """The number of connections older than the relay that were still open at the last reading."""
     bypassed_bytes: int = 0
-    """What servers received without the relay."""
+    """The bytes that servers received without passing through the relay."""
     broken_connections: int = 0
     """Connections and streams that a relay reset although no rule asked for it."""
     cpu_percent: int = 0
@@ -36,7 +36,7 @@ class HttpCounts(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class CallReading(msgspec.Struct, frozen=True, array_like=True):
-    """Totals since the run's first reading."""
+    """The totals of matching calls since the run's first reading."""
 
     time_ns: int
     """The wall time."""
@@ -54,7 +54,7 @@ class CallsRecord(msgspec.Struct, frozen=True, rename="camel"):
     entry: int
     """The index in the timeline."""
     calls: str
-    """In words, such as `POST /charge to payments-0`."""
+    """A description of the calls, such as `POST /charge to payments-0`."""
     readings: tuple[CallReading, ...] = ()
     lost: tuple[str, ...] = ()
     """See `HttpCounts.lost`."""

@@ -1,6 +1,6 @@
-"""What a run shows, as a reader should see it first: `VerdictDocument.lesson`.
+"""The summary of a run, which a reader should see first: `VerdictDocument.lesson`.
 
-The terminal, the report, the lab's page, JUnit and the job summary all show a `Lesson` in the order of its
+The terminal, the report, the lab's page, JUnit and the job summary all show a `Summary` in the order of its
 fields, and add no words of their own.
 """
 
@@ -17,14 +17,14 @@ Unit = Literal["count", "ms", "dollars", "share", "perSecond", "bytes"]
 
 
 class Figure(msgspec.Struct, frozen=True, rename="camel"):
-    """One number of a lesson: a tile of the report, and a row of a comparison."""
+    """One number of a summary: a tile of the report, and a row of a comparison."""
 
     name: str
     """Identifies the figure across runs: `writesLost`."""
     label: str
-    """`Writes lost`."""
+    """The text for display: `Writes lost`."""
     value: float
-    """A `share` is from 0 to 1."""
+    """The number. A `share` is from 0 to 1."""
     unit: Unit = "count"
     harm: bool = False
     """Whether any value above zero is damage."""
@@ -50,31 +50,39 @@ class Remedy(msgspec.Struct, frozen=True, rename="camel"):
     title: str
     """What it changes: `Wait for a quorum of replicas`."""
     command: str
-    """`faultlab run postgres-async-failover --set replication=quorum`."""
+    """The command that runs it: `faultlab run postgres-async-failover --set replication=quorum`."""
     prevents: tuple[str, ...] = ()
     """The names of the anomalies."""
 
 
 class Lesson(msgspec.Struct, frozen=True, rename="camel"):
-    """The top of a verdict."""
+    """The summary at the top of a verdict."""
 
     title: str
     """The scenario's title, or else its name."""
     tone: Tone
     happened: str
-    """`Shown, as intended: 68 acknowledged writes were lost.`"""
+    """The outcome in a sentence: `Shown, as intended: 68 acknowledged writes were lost.`"""
     cause: str = ""
-    """The fault that did the damage, or that it cannot be told. Without damage: what the system withstood."""
+    """The fault that did the damage, or a statement that this is unknown.
+
+    Without damage: what the system withstood.
+    """
     blamed: tuple[str, ...] = ()
     """The names of the faults in whose time the damage began."""
     remarks: tuple[str, ...] = ()
     """At most two further sentences, without which the scenario's point would be missed."""
     why: str = ""
-    """The scenario's own account of the anomaly, its `description`: only where it has shown it unchanged."""
+    """The scenario's own explanation of the anomaly, its `description`; set only if the unchanged scenario
+    showed it.
+    """
     remedies: tuple[Remedy, ...] = ()
     no_remedy: str = ""
     """A sentence for damage that none of `remedies` prevents."""
     figures: tuple[Figure, ...] = ()
-    """Only those that could be stated, the most telling first. The report's tiles are the first six."""
+    """The figures that could be determined, the most significant first.
+
+    The report's tiles are the first six.
+    """
     remarks_in_checks: tuple[str, ...] = ()
     """The `remarks` whose facts are also in a check's message. A view that shows both leaves these out."""

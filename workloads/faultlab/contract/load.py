@@ -70,15 +70,17 @@ class Keys(msgspec.Struct, frozen=True, rename="camel"):
     exponent: float = 0.99
     """Applies to `zipfian` and `latest`."""
     hot_keys: int = 1
-    """For `hotspot` and `moving`: the number of hot keys. They are adjacent, starting at the first key."""
+    """The number of hot keys of `hotspot` and `moving`. They are adjacent, starting at the first key."""
     hot_reads: float = 0.5
-    """The part of the reads that goes to the hot keys. The rest is spread over all keys, these included."""
+    """The share of the reads that goes to the hot keys. The rest is spread over all keys, these included."""
     hot_writes: float = 0.5
     """Like `hot_reads`, for writes."""
     move_every_ms: int = 10_000
     """Applies to `moving`."""
     ordered: bool = False
-    """Numbers are padded and come first in keys' names: the order of names is that of numbers."""
+    """Whether numbers are padded and come first in keys' names, so that the order of names is that of
+    numbers.
+    """
     value_bytes: int = 0
     """The size to which the values of registers are padded."""
     hot_items: int | None = None
@@ -91,7 +93,7 @@ class Keys(msgspec.Struct, frozen=True, rename="camel"):
 
 
 MOST_NEW_KEYS = 20_000
-"""For `sequential`: each is read once more when the load has ended, in bounded time."""
+"""The most keys of `sequential`. Each is read once more when the load has ended, in bounded time."""
 
 
 Reads = Literal["linearizable", "serializable"]
@@ -119,15 +121,17 @@ class TransactionSettings(msgspec.Struct, frozen=True, rename="camel", forbid_un
     pause_ms: int = 0
     """The client's wait before a transaction's last statement."""
     for_update: bool = False
-    """A transaction that may write locks the rows that it reads."""
+    """Whether a transaction that may write locks the rows that it reads."""
     read_everywhere: bool = False
-    """Each client sends every second read-only transaction to a replica."""
+    """Whether each client sends every second read-only transaction to a replica."""
     mixed_durability: bool = False
-    """Each client commits every second writing transaction without waiting for disk or replica."""
+    """Whether each client commits every second writing transaction without waiting for disk or replica."""
 
 
 def is_long_fork(one: frozenset[str], other: frozenset[str]) -> bool:
-    """By the entries of two snapshots: if commits have one order, then one contains the other."""
+    """Returns whether neither snapshot's entries contain the other's, which is impossible if commits have one
+    order.
+    """
     return not (one <= other or other <= one)
 
 
@@ -166,13 +170,14 @@ class Stop(msgspec.Struct, frozen=True, rename="camel"):
 
     after_ms: int | None = None
     operations: int | None = None
-    """Completed, whatever their outcome."""
+    """The number of completed operations, whatever their outcome."""
     error_rate: float | None = None
     """The share of the last seconds' operations that failed or have an unknown outcome."""
     p99_ms: float | None = None
     """The 99th percentile of the last seconds."""
     long_fork: bool = False
-    """One process has had two reads of which each shows an append that the other lacks."""
+    """Whether to stop once one process has had two reads of which each shows an append that the other lacks.
+    """
 
 
 SERVICE_PROTOCOLS: Final = frozenset({"http", "tcp"})
@@ -183,7 +188,11 @@ class Locustfile(msgspec.Struct, frozen=True, rename="camel"):
     """The user's own Locust file."""
 
     path: str
-    """The files beside it are available to it, as modules and as data. Or `files` has it, at `place`."""
+    """The file's path.
+
+    The files beside it are available to it, as modules and as data. The file may also be in `files`, at
+    `place`.
+    """
     requirements: tuple[str, ...] = ()
     """The packages that it imports, as pip names them."""
     index_url: str | None = None
@@ -205,7 +214,7 @@ class OwnClient(msgspec.Struct, frozen=True, rename="camel"):
     """The user's own client of a store: see `faultlab.contract.own_client`."""
 
     code: Locustfile
-    """Its file travels as a Locust file does."""
+    """The client's file, which is sent to the load in the same way as a Locust file."""
     workload: str
     weights: dict[str, int] | None = None
     """None for the workload's own mix, without the operations that the client has no method for."""
@@ -218,8 +227,9 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
 
     name: str
     members: tuple[PeerAddress, ...]
-    """User i is at home at member i modulo their number, so that every side of a cut has clients. A redirect
-    leads a user elsewhere until that member fails it."""
+    """The members. User i's home is member i modulo their number, so that every side of a partition has
+    clients. A redirect leads a user elsewhere until that member fails it.
+    """
     users: int = 20
     workers: int = 1
     """Processes; the users and the rate are divided among them."""
@@ -248,8 +258,11 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     shape: Shape | None = None
     stop: Stop | None = None
     held_back: bool = False
-    """Shape and stop conditions count from the moment that the lab says so (`LoadOffer.begin`), and the load
-    only stops there: the caller must finish it. Otherwise they count from the first answer."""
+    """Whether the shape and the stop conditions count only from `LoadOffer.begin`.
+
+    A stop condition then only drains the load, and the caller must finish it. Otherwise they count from the
+    first reply.
+    """
     roam: bool = False
     """Each user sends each operation to the next member instead of staying with one."""
     read_every_member: bool = False
@@ -263,19 +276,22 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     server_name: str | None = None
     """The name that the servers' certificates must have; None for the host that is dialled."""
     options: dict[str, str] = {}
-    """Settings that only the dialect knows, such as a database's name."""
+    """Settings that only the driver knows, such as a database's name."""
     locustfile: Locustfile | None = None
-    """For SERVICE_PROTOCOLS. Without one each user asks for `/`, or connects and hangs up."""
+    """The Locust file for SERVICE_PROTOCOLS.
+
+    Without one, each user requests `/`, or connects and hangs up.
+    """
     transactions: TransactionSettings | None = None
     # These are left out of the file unless they are set, because an earlier load refuses unknown fields.
     client: OwnClient | msgspec.UnsetType = msgspec.UNSET
-    """For `speaks: client`. It replaces `mix`."""
+    """The user's own client, for `speaks: client`. It replaces `mix`."""
     connection_probe: bool | msgspec.UnsetType = msgspec.UNSET
     """False turns off the probe of new connections: see `faultlab.contract.connections`."""
     reconnect_every_ms: int | msgspec.UnsetType = msgspec.UNSET
-    """For a service: the age at which Locust's HTTP clients replace a connection."""
+    """The age at which Locust's HTTP clients replace a connection to a service."""
     timeouts: Timeouts | msgspec.UnsetType = msgspec.UNSET
-    """Those of the Scenario, if it sets any that concern the load."""
+    """The Scenario's timeouts, if it sets any that concern the load."""
     response_bodies: bool | msgspec.UnsetType = msgspec.UNSET
     """False keeps a Scenario's load from sampling error responses."""
 
@@ -333,7 +349,7 @@ class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
     lasted_ns: int = 0
     """The duration of a change that ended by itself."""
     blocker: Blocker | None = None
-    """For `heldUp` by `file`."""
+    """The line that caused a `heldUp` change, if its `by` is `file`."""
     old_rate: float | None = None
     new_rate: float | None = None
     """Operations per second, for a `rate` by `lab` or `spec`. None for a closed loop."""
@@ -350,7 +366,7 @@ class LoadPace(msgspec.Struct, frozen=True, rename="camel"):
     seconds: float
     """The length of the period."""
     operations_per_second: float
-    """Completed, whatever their outcome."""
+    """The rate of completed operations, whatever their outcome."""
     p50_ms: float | None
     p99_ms: float | None = None
     errors_per_second: float = 0.0
@@ -359,10 +375,11 @@ class LoadPace(msgspec.Struct, frozen=True, rename="camel"):
 
 
 START_UP_NS: Final = 1_000_000_000
-"""Not judged after the load's first request: connections are opened and caches filled."""
+"""The time after the load's first request that is not judged, while connections are opened and caches filled.
+"""
 
 PROCESSES_PER_WORKER: Final = 10_000_000
-"""In a history, the clients of worker N have the process numbers from N times this on."""
+"""The size of each worker's block of process numbers: worker N's clients start at N times this."""
 
 LATENCY_BOUNDS_S: Final = (
     0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
@@ -418,7 +435,7 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """CLOCK_MONOTONIC now: the history's clock, shared by all processes of one kernel."""
     wall_time: str
     started_at_monotonic_ns: int
-    """Where the history's `time` is 0."""
+    """The CLOCK_MONOTONIC value at which the history's `time` is 0."""
     running_since_monotonic_ns: int | None = None
     """When the first operation completed; the load generator itself takes about a second to start."""
     message: str = ""
@@ -434,7 +451,7 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     changes: tuple[LoadChange, ...] = ()
     """The first hundred changes, in order."""
     busy: int = 0
-    """The part of `fail` that was refused with `-BUSY` for lack of capacity."""
+    """The number of `fail` operations that were refused with `-BUSY` for lack of capacity."""
     latencies: tuple[int, ...] = ()
     """A histogram of `ok` over LATENCY_BOUNDS_S, not cumulative; the last bucket exceeds all bounds. Measured
     from the intended start. Empty if not recorded."""
@@ -453,7 +470,7 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     oldest_request_ms: float = 0.0
     """Like `longest_wait_ms`, of all requests."""
     addresses: dict[str, str | None] = {}
-    """Where the members are that have no host name; None for one that has no pod."""
+    """The addresses of the members that have no host name; None for a member that has no pod."""
     set_aside: tuple[str, ...] = ()
     """The user's Locust settings and variables that have no effect, because the lab controls them."""
     may_audit: bool = False
@@ -461,7 +478,9 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     secret_settings: tuple[str, ...] | None = None
     """The names of the locustfile's options with `is_secret=True`; None without a locustfile."""
     leaders: dict[str, str | None] | None = None
-    """By member: whom the `leader` of the user's client names there. None without that method."""
+    """The leader that the `leader` method of the user's client names at each member; None without that
+    method.
+    """
     past_start_up: int | None = None
     """The completed requests to a service that began after the load's start-up, so that a verdict counts
     them. None from an older load."""

@@ -1,8 +1,8 @@
 """The documents behind the Faults tab of Locust's page, and their sources.
 
-A load pod knows its own operations, by member and by what became of them. Faults and leaders are known to the
-operator, which tells the load of those around it. So the tab has one source, whichever way the page was
-reached. A load pod serves:
+A load pod knows its own operations, by member and by outcome. The operator knows the faults and the leaders,
+and sends the load those that concern it. So the tab has one source, whichever way the page was reached. A
+load pod serves:
 
 - `POST /faultlab/lab` with a `LabNews`: what has changed around the load. Answers 202.
 - `GET /faultlab/timeline[?after=ID]`: a `TimelineNews`, all that is new since the one that had this id.
@@ -20,7 +20,7 @@ MOST_NEWS_BYTES = 4 * 1024**2
 
 
 class LabNews(msgspec.Struct, frozen=True, rename="camel"):
-    """A `Lab` among the changes replaces all earlier state."""
+    """The changes that the operator sends to a load. A `Lab` among them replaces all earlier state."""
 
     changes: tuple[Change, ...]
     page: str = ""
@@ -46,7 +46,7 @@ class TimelineNews(msgspec.Struct, frozen=True, rename="camel"):
     now_ms: int
     """The current time on the load's clock, which also stamps the load's own changes."""
     whole: bool
-    """A full snapshot that replaces all earlier data."""
+    """Whether this is a full snapshot that replaces all earlier data."""
     more: bool
     """Whether more changes can be fetched right away."""
     page: str

@@ -4,22 +4,27 @@
 clients of one lock; beside `/status` and `/events` on ADMIN_PORT they serve on LOCUST_PORT what a load pod
 does (contract/load.py): `/faultlab/status`, `/faultlab/finish` and `/faultlab/history`.
 
-In that history each hold is an `acquire` and a `release` of the lock, by the key that names its backend. The
-hold's value is `[HOLD, TOKEN]`, with None where the backend has no tokens. A hold that was not given back in
-time ends when its lease did: from then on nobody relies on it. To `enter` is to tell the guard of a hold, by
-its name. A `guarded` operation is a write to what the lock protects, under a hold; its result, `[HOLD, OPEN,
-FENCED]`, says whether the register without a check took it, and the one with a check. A `wait` accompanies an
-`acquire` whose client woke up meanwhile only to see whether it had the lock, and says how often, whatever
-came of it. The last client of a process to end reads the `contents` of what the lock protects (`Contents`).
-To have `lost` a hold is the moment at which its client learns that it cannot rely on it any longer. A client
-is one process at the lock and others for all else: a late write is answered after its hold is over.
+In that history each *tenure* of a lock is an `acquire` and a `release`, on the key that names its backend.
+The tenure's value is `[HOLD, TOKEN]`: its name, and its fencing token or None. A tenure that was not released
+in time ends when its lease did, since from then on nobody relies on it. The other operations are:
+
+- `enter` announces a tenure to the guard, by its name.
+- `guarded` is a write to what the lock protects, during a tenure. Its result, `[HOLD, OPEN, FENCED]`, says
+  whether the register without a token check accepted it, and whether the one with a check did.
+- `wait` accompanies an `acquire` whose client woke up meanwhile only to see whether it had the lock. It says
+  how often that happened, whatever the outcome.
+- `contents` reads what the lock protects (`Contents`). The last client of a process to end does that.
+- `lost` marks the time at which a client learns that it can no longer rely on its tenure.
+
+A client is one process at the lock and other processes for everything else, because a late write is answered
+after its tenure is over.
 
 The guard's events, whose facts are in `faultlab.contract.facts.locks`, with the `detail` that readers of
 earlier releases take:
 
-- `Overlap`, `LOCK SECOND FIRST`: a hold entered while another was inside with a valid lease.
+- `Overlap`, `LOCK SECOND FIRST`: a holder entered while another was inside with a valid lease.
 - `OverlapEnded`, the same detail: one of the two has left, or its lease has run out.
-- `StaleWrite`, `LOCK WRITER LATEST accepted|refused`: a write arrived after a later hold had entered.
+- `StaleWrite`, `LOCK WRITER LATEST accepted|refused`: a write arrived after a later holder had entered.
 - `Evidence`, an `Evidence` as JSON: follows each `Overlap` and `StaleWrite`.
 
 Runs recorded by older releases have neither `OverlapEnded` nor `Evidence`.
@@ -46,13 +51,13 @@ OVERLAP_ENDED: Final = "OverlapEnded"
 STALE_WRITE: Final = "StaleWrite"
 EVIDENCE: Final = "Evidence"
 HOLDERS: Final = "holders"
-"""In the guard's status, beside each lock's counts: the token of each hold inside with a valid lease."""
+"""The key of the guard's status that has the token of each holder that is inside with a valid lease."""
 LEASES: Final = "leasesLeftMs"
 """The key of the guard's status that has the time left on each current holder's lease."""
 
 
 def owner_of(hold: str) -> tuple[str, int]:
-    """The pod and the client's number in a hold's name, which is `POD/CLIENT-SEQUENCE`."""
+    """Returns the pod and the client's number from a tenure's name, which is `POD/CLIENT-SEQUENCE`."""
     pod, _, rest = hold.partition("/")
     client = rest.partition("-")[0]
     return pod, int(client) if client.isdecimal() else 0
@@ -88,9 +93,9 @@ class LockersConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
     work_ms: int = 50
     """How long a client stays in the critical section, beside its write."""
     rest_ms: int = 0
-    """The pause between two holds of one client."""
+    """The pause between two tenures of one client."""
     after_ms: int = 0
-    """The delay before the first hold."""
+    """The delay before the first tenure."""
     steps: tuple[int, ...] = ()
     """The number of active clients in each step of this lock's turn, recorded as the value of each `acquire`.
     If empty, all clients run all the time."""
@@ -101,13 +106,13 @@ class LockersConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
     locks: int = 1
     """The number of locks that take turns."""
     extend: bool = True
-    """Whether a hold is extended for as long as its client works."""
+    """Whether a lease is renewed for as long as its client works."""
     seed: int = 1
     data_dir: str = "/data"
 
 
 class Holding(msgspec.Struct, frozen=True, rename="camel"):
-    """One client's current hold."""
+    """One client's current tenure of the lock."""
 
     client: int
     hold: str
@@ -119,13 +124,13 @@ class LockersStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
 
     backend: str
     holds: int = 0
-    """Completed holds."""
+    """The number of completed tenures."""
     refused: int = 0
     """Attempts that found the lock held."""
     unsure: int = 0
     """Attempts with an unknown outcome."""
     lost: int = 0
-    """Holds whose lease expired before the release."""
+    """The number of tenures whose lease expired before the release."""
     holding: tuple[Holding, ...] = ()
     acquire_p50_ms: float | None = None
     acquire_p99_ms: float | None = None
@@ -136,15 +141,17 @@ class LockCounts(msgspec.Struct, frozen=True, rename="camel"):
     """The guard's counters for one lock."""
 
     holds: int = 0
-    """Holds that entered the critical section."""
+    """The number of holders that entered the critical section."""
     overlaps: int = 0
-    """Holds that entered while another was inside with a valid lease."""
+    """The number of holders that entered while another was inside with a valid lease."""
     stale_accepted: int = 0
-    """Writes that the unfenced register accepted after a later hold had entered."""
+    """The number of writes that the unfenced register accepted after a later holder had entered."""
     stale_refused: int = 0
     """The number of stale writes that the fenced register refused."""
     available_percent: float | None = None
-    """The share of the time since the first hold in which the lock was available, see UNUSUAL_S."""
+    """The share of the time since the first tenure in which the lock was available; see
+    `UNAVAILABLE_AFTER_S`.
+    """
 
 
 class Kept(msgspec.Struct, frozen=True, rename="camel"):
@@ -154,16 +161,16 @@ class Kept(msgspec.Struct, frozen=True, rename="camel"):
     writes: int = 0
     """The number of accepted writes."""
     ledger: tuple[str, ...] = ()
-    """The most recent holds that wrote, in arrival order."""
+    """The most recent tenures that wrote, in arrival order."""
 
 
 class Contents(msgspec.Struct, frozen=True, rename="camel"):
     """The data that a lock protects, kept twice."""
 
     open: Kept = Kept()
-    """Accepts every write."""
+    """The register that accepts every write."""
     fenced: Kept = Kept()
-    """Checks fencing tokens."""
+    """The register that checks fencing tokens."""
 
 
 class Verdicts(NamedTuple):

@@ -62,7 +62,7 @@ class RaftConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     heartbeat_interval_ms: int = 50
     reads: ReadMode = "linearizable"
     """`linearizable`: the leader asks a majority first (ReadIndex). `lease`: it answers at once while its
-    lease holds, which takes clocks that drift by less than `max_clock_drift_percent`. `follower`: any
+    lease lasts, which needs clocks that drift by less than `max_clock_drift_percent`. `follower`: any
     member answers, after asking the leader how far it must have applied. `stale`: any member, at once."""
     on_follower: Literal["forward", "redirect"] = "forward"
     pre_vote: bool = True
@@ -70,7 +70,10 @@ class RaftConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     max_clock_drift_percent: int = 10
     """How much faster one member's clock may run than another's; shortens the leases of `reads: lease`."""
     priorities: dict[str, int] = {}
-    """By name: a leader hands over to a member of higher priority that has caught up. The default is 0."""
+    """The members' priorities by name.
+
+    A leader hands over to a member of higher priority that has caught up. The default is 0.
+    """
     snapshot_log_bytes: int = 64 * 1024 * 1024
     """The log growth that triggers a snapshot and log compaction."""
     max_uncommitted_bytes: int = 64 * 1024 * 1024
@@ -161,7 +164,7 @@ class MemberStatus(msgspec.Struct, frozen=True, rename="camel", kw_only=True):
         return {}
 
     def positions(self) -> dict[str, int]:
-        """How far the member has applied each replicated log that it holds, by the log's name."""
+        """Returns how far the member has applied each replicated log that it holds, by the log's name."""
         return {} if self.applied_index is None else {"the log": self.applied_index}
 
     def news(self) -> tuple[object, ...]:
@@ -210,7 +213,7 @@ class RaftStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     """A hash of the log up to `applied_index`."""
 
     def sample(self) -> dict[str, float]:
-        """Only a leader reports `lag` and `voters`."""
+        """Returns the applied index and the costs so far. Only a leader also reports `lag` and `voters`."""
         counters: dict[str, float] = {"applied": self.applied_index}
         if self.peer_bytes is not None and self.cpu_ms is not None:
             counters |= {"peerBytes": self.peer_bytes, "cpuMs": self.cpu_ms}
@@ -236,11 +239,13 @@ class MembershipRequest(msgspec.Struct, frozen=True, rename="camel", forbid_unkn
     """`POST /membership`: the complete desired set of voters. Idempotent."""
 
     members: tuple[PeerAddress, ...]
-    """By name; an `id` in them is ignored."""
+    """The voters, which are identified by name. An `id` in them is ignored."""
     replace: tuple[str, ...] = ()
-    """Ids (of a member from the beginning: its name) that have lost their data: each is removed first, then
-    its name is added under a new id. An id that is not in the configuration any more needs nothing, so
-    repeating the request after it was done does nothing."""
+    """The ids that have lost their data; an initial member's id is its name.
+
+    Each is removed first, and then its name is added under a new id. An id that is no longer in the
+    configuration needs nothing, so repeating a completed request does nothing.
+    """
 
 
 class TransferReply(msgspec.Struct, frozen=True, rename="camel"):
@@ -260,8 +265,11 @@ class MembershipReply(msgspec.Struct, frozen=True, rename="camel"):
     waiting_for: str | None = None
     """A description of the pending step."""
     committed: bool = False
-    """`configuration` stays in the log. One that is not committed may be lost with its leader, and the ids
-    that it gave with it: no member may start under them yet."""
+    """Whether `configuration` is committed.
+
+    An uncommitted one may be lost with its leader, along with the ids that it assigned, so no member may
+    start under them yet.
+    """
 
 
 Weight = Literal["alarm", "news", "detail", "checkpoint"]

@@ -23,13 +23,13 @@ SPEAKS: Final = "client"
 DEFAULT_FILE: Final = "client.py"
 LOG_FILE: Final = "load.log"
 LONGEST_LOG: Final = 2 * 1024**2
-"""Bytes. Later lines are dropped."""
+"""The limit on the log's size. Later lines are dropped."""
 
 WorkloadName = Literal["set", "register", "queue", "log", "list-append"]
 
 
 class ClientWorkload(NamedTuple):
-    """What `workload` chooses."""
+    """The methods, default mix and default checks of one `workload`."""
 
     methods: Mapping[str, tuple[str, ...]]
     """The methods that a client needs besides `open`, with their parameters."""
@@ -74,7 +74,7 @@ class SetRead(TypedDict):
     ranges: list[list[int]]
     """The first and the last value of each run of consecutive ones, in order."""
     repeated: list[list[int]]
-    """Likewise, the values that it had more than once."""
+    """The ranges of the values that the read returned more than once."""
 
 
 TROUBLE: Final = "client"
@@ -96,7 +96,7 @@ class FailedAssertion(msgspec.Struct, frozen=True, rename="camel"):
     method: str
     """The method that the lab had called."""
     place: str
-    """`client.py, line 12`."""
+    """The assertion's location: `client.py, line 12`."""
     message: str
     error: str
     """The error with which the history records the call, if that was an operation."""

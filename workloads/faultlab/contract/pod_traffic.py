@@ -5,8 +5,11 @@ from typing import Literal, TypeAlias
 import msgspec
 
 Met: TypeAlias = Literal["work", "unclear", "startUp", "nothing", "unmeasured"]
-"""What a fault's targets carried before or during it. `nothing` includes chatter, and `unclear` is traffic
-that could not be told from chatter. `startUp` is a burst when the load's users started, and no work since."""
+"""What a fault's targets carried before or during it.
+
+`nothing` includes background traffic, and `unclear` is traffic that could not be distinguished from that.
+`startUp` is a burst when the load's users started, and no work since.
+"""
 
 
 class PodTraffic(msgspec.Struct, frozen=True, rename="camel"):
@@ -15,18 +18,24 @@ class PodTraffic(msgspec.Struct, frozen=True, rename="camel"):
 
     pod: str
     group: str
-    """Its workload if it is part of a service, and else its system."""
+    """The pod's workload if it is part of a service, and otherwise its system."""
     is_target: bool
     work_before: int
     work_during: int
     unclear: int
     chatter: int
-    """Messages that also flow without the load, such as keep-alives and scrapes of metrics."""
+    """The background traffic: messages that also flow without the load, such as keep-alives and scrapes of
+    metrics.
+    """
     share: float | None
-    """Its part of all that its group carried, without chatter; None if that was nothing."""
+    """The pod's share of all that its group carried, without background traffic; None if the group carried
+    nothing.
+    """
 
 
 class FaultTraffic(msgspec.Struct, frozen=True, rename="camel"):
+    """The traffic that one fault met, for each measured pod."""
+
     fault: str
     met: Met
     on_links: bool

@@ -1,4 +1,6 @@
-"""The settings, status and admin command of the keeper beside each PostgreSQL server of a ReplicatedStore."""
+"""The settings, status and admin command of the failover agent beside each PostgreSQL server of a
+ReplicatedStore.
+"""
 
 from typing import Final, Literal
 
@@ -23,7 +25,7 @@ class KeeperSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown
     retry_ms: int = 500
     """The server's `wal_retrieve_retry_interval`."""
     run_dir: str = "/tmp"
-    """The directory that the keeper shares with its server: socket, orders and lease."""
+    """The directory that the failover agent shares with its server: socket, orders and lease."""
 
     @property
     def by_majority(self) -> bool:
@@ -34,27 +36,34 @@ class KeeperSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown
 class Fence(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The members whose pods must be ended before the winner of `term` is promoted.
 
-    A keeper asks for it in its status; `POST /fenced` with the same document says that it is done."""
+    A failover agent requests this in its status. `POST /fenced` with the same document says that it is done.
+    """
 
     term: int
     members: tuple[str, ...]
 
 
 class Progress(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """What the lab's page draws of a server: `picture` in its keeper's status and `ReplicaState` events."""
+    """What the lab's page draws of a server: `picture` in its agent's status and in `ReplicaState` events."""
 
     writes: int | None = None
     """The write transactions in its log, committed or not."""
     epoch: str | None = None
-    """`TERM/LEADER` of the last part of its log."""
+    """`TERM/LEADER` of the last section of the server's log."""
     parent: str | None = None
-    """The same of the part before."""
+    """`TERM/LEADER` of the section before that."""
     writes_at_promotion: int | None = None
-    """Only of a primary. Up to there its log is that of `parent`."""
+    """The number of writes when this primary was promoted.
+
+    Up to there its log is that of `parent`. None for a replica.
+    """
 
 
 class KeeperStatus(GroupStatus, frozen=True, rename="camel", kw_only=True):
-    """`GET /status` of a keeper. `version` is the server's, and `applied_index` its log position in bytes."""
+    """`GET /status` of a failover agent.
+
+    `version` is the server's, and `applied_index` its log position in bytes.
+    """
 
     fence: Fence | None = None
 

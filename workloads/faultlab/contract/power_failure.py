@@ -7,7 +7,7 @@ class FileLeftAlone(msgspec.Struct, frozen=True, rename="camel"):
     """A file whose writes or syncs the lab cannot see."""
 
     path: str
-    """As the container names it. It is the user's text."""
+    """The path as the container names it. It is the user's text."""
     reason: str
     """`mapped`, `ioUring` or `unreadable`; a later release may add others."""
 

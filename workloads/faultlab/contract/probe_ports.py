@@ -3,5 +3,8 @@
 from typing import Final
 
 PROBE_PORTS: Final = range(61000, 62000)
-"""They lie above Linux's ephemeral ports, so the measurement of a pod's traffic can tell them from work."""
+"""The probe's source ports.
+
+They lie above Linux's ephemeral ports, so that a pod's traffic measurement can tell them from work.
+"""
 PROBES_PER_S: Final = 5

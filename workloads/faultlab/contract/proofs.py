@@ -13,12 +13,12 @@ class _Document(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True)
 
 
 class OffendingOperation(_Document, frozen=True):
-    """An operation that is part of a proof. It took effect at some moment from `fromMs` to `toMs`."""
+    """An operation that is part of a proof. It took effect at some time from `fromMs` to `toMs`."""
 
     id: int
     """The number of its first line in the history."""
     did: str
-    """In words: `wrote 5`, `read 3`."""
+    """A description of the operation: `wrote 5`, `read 3`."""
     client: str
     from_ms: float
     """The start time, with fractions of a millisecond to tell operations apart."""
@@ -64,7 +64,7 @@ class Proof(_Document, frozen=True):
     events: tuple[Mark, ...] = ()
     """Events of members that contradict each other."""
     holds: bool = False
-    """`operations` are holds of a lock: each lasts for the whole of its time."""
+    """Whether `operations` are tenures of a lock, each of which lasts for the whole of its time."""
     cycle: tuple[CycleStep, ...] = ()
     """If present, it is drawn instead of the operations' times."""
     premises: tuple[str, ...] = ()

@@ -5,6 +5,7 @@
 """
 
 from collections.abc import Mapping
+from itertools import chain
 from typing import Any, Final, Literal
 
 import msgspec
@@ -82,17 +83,17 @@ class MemberView(msgspec.Struct, frozen=True, rename="camel"):
 
 
 def who_leads(views: Mapping[str, MemberView]) -> str | None:
-    """The leader of these members, by name; None while none of those that can be reached leads.
+    """Returns the name of these members' leader; None while no reachable member leads.
 
     Several members may claim to lead, as a partitioned leader does for a while. The highest term wins;
     without terms, the member with the most followers.
     """
     statuses = [view.status for view in views.values() if view.reachable and view.status is not None]
-    claims = [
-        (status.term or 0, sum(other.leader == status.member for other in statuses), status.member)
-        for status in statuses
-        if status.leads
-    ]
+    claims: list[tuple[int, int, str]] = []
+    for status in statuses:
+        if status.leads:
+            followers = sum(other.leader == status.member for other in statuses)
+            claims.append((status.term or 0, followers, status.member))
     return max(claims)[2] if claims else None
 
 
@@ -151,22 +152,22 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     does: str = ""
     """The chosen effect, as in "cuts demo-0 | demo-1,demo-2 (isolate)"."""
     began_at: str | None = None
-    """The earliest moment at which it can have acted on anybody; `injected_at` is when all agents had
+    """The earliest time at which it can have acted on any target; `injected_at` is when all agents had
     confirmed it. None in simulations and in runs of earlier releases."""
     onsets: dict[str, str] = {}
-    """The same for each member. A target that never reached the moment `when` is absent."""
+    """The earliest such time for each member. A target that never reached the failpoint `when` is absent."""
     when: str = ""
-    """The moment that the fault waited for, if any."""
+    """The failpoint that the fault waited for, if any."""
     action: str = ""
-    """For a ProcessFault: `pause` or `kill`. For a PodFault: `delete`, `evict` or `restart`."""
+    """The action: `pause` or `kill` for a ProcessFault, and `delete`, `evict` or `restart` for a PodFault."""
     restarts: dict[str, int] = {}
-    """By pod: container restarts during the fault, other than those that the fault asked for."""
+    """The container restarts of each pod during the fault, other than those that the fault asked for."""
     measured: str = ""
     """The effect as measured over its whole time, for kinds that have figures."""
     nth: int = 1
     """The occurrence of `when` at which it began."""
     kept_down: bool = True
-    """For a kill: whether the member could not run again until the heal."""
+    """Whether a killed member could not run again until the heal."""
     restart_cause: str = ""
     """Explains `restarts`, if the fault is likely to cause them."""
     degraded_edges: tuple[CutEdge, ...] = ()
@@ -182,19 +183,19 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     spared_containers: dict[str, tuple[str, ...]] = {}
     """The other containers of those that serve clients, where the spec left the choice to the lab."""
     matched_traffic: bool | None = None
-    """For a NetworkFault: whether any packet but the lab's probes met it. None where none were counted."""
+    """Whether any packet except the lab's probes met a NetworkFault. None if no packets were counted."""
     external_networks: tuple[str, ...] = ()
-    """For a NetworkFault on hosts outside the cluster: their addresses and ranges."""
+    """The addresses and ranges of the hosts outside the cluster that a NetworkFault was aimed at."""
     exempt_networks: tuple[str, ...] = ()
-    """The cluster's own addresses among them."""
+    """The cluster's own addresses among `external_networks`."""
     pods: tuple[str, ...] | None = None
-    """Those that it acted on. None in runs of earlier releases."""
+    """The pods that the fault acted on. None in runs of earlier releases."""
     replacement: Replacement | None = None
-    """For a fault that replaces pods: which went, and which followed."""
+    """Which pods went and which followed, for a fault that replaces pods."""
     power_failures: tuple[PowerFailure, ...] = ()
-    """For a DiskFault with `loseUnsynced`: what each pod lost. Empty in runs of earlier releases."""
+    """What each pod lost to a DiskFault with `loseUnsynced`. Empty in runs of earlier releases."""
     http: HttpCounts | None = None
-    """For an HttpFault: the requests that it met. None if no relay reported."""
+    """The requests that an HttpFault met. None if no relay reported."""
 
     @property
     def onset(self) -> str | None:
@@ -223,9 +224,9 @@ class CheckRecord(msgspec.Struct, frozen=True, rename="camel"):
     damage: Damage | None = None
     """Set if the check was violated, whether that was expected or not."""
     figures: tuple[Figure, ...] = ()
-    """What the check counted, also if it held: `Writes lost` is then 0."""
+    """What the check counted, even if it passed: `Writes lost` is then 0."""
     held: str = ""
-    """If the check held: a clause that says more than its declaration, such as the measured value."""
+    """A clause for a check that passed, which says more than its declaration, such as the measured value."""
     busy_machine: bool = False
     """True if the result is `unknown` because a busy machine may have caused what was measured."""
 
@@ -274,12 +275,13 @@ class HeatMap(msgspec.Struct, frozen=True, rename="camel"):
     """How long each column lasts."""
     rows: tuple[HeatRow, ...]
     marks: tuple[HeatMark, ...] = ()
-    """In the order of time."""
+    """The marked events, in the order of time."""
 
     @property
     def greatest(self) -> float:
-        """Returns the largest of all values."""
-        return max((value for row in self.rows for value in row.values if value is not None), default=0.0)
+        """The largest of all values; 0 if there are none."""
+        values = chain.from_iterable(row.values for row in self.rows)
+        return max((value for value in values if value is not None), default=0.0)
 
 
 class TableRecord(msgspec.Struct, frozen=True, rename="camel"):
@@ -290,7 +292,7 @@ class TableRecord(msgspec.Struct, frozen=True, rename="camel"):
     rows: tuple[tuple[str, ...], ...]
     """Each row has one cell per head; the first names its subject."""
     folded: bool = False
-    """For a long listing: the report shows it on request, and the terminal leaves it out."""
+    """Whether it is a long listing, which the report shows on request and the terminal leaves out."""
 
 
 class PeriodFigures(msgspec.Struct, frozen=True, rename="camel"):
@@ -317,7 +319,7 @@ class ConnectionFigures(msgspec.Struct, frozen=True, rename="camel"):
     """The probe's connections; 0 if it was switched off."""
     failed: int
     excused: int
-    """Those that failed and do not count: a killed pod was leaving, or `failures` does not list them."""
+    """The failed attempts that do not count: a killed pod was leaving, or `failures` does not list them."""
     fewest_endpoints: int | None
     """The fewest ready endpoints of the Service; None if they were not recorded."""
     no_endpoint_seconds: float
@@ -343,11 +345,11 @@ class UserCounts(msgspec.Struct, frozen=True):
 
     started: int
     running: int
-    """When the load began to end."""
+    """The users that were running when the load began to end."""
     died: int
-    """Of an exception."""
+    """The users that an exception ended."""
     stopped: int
-    """By their own wish, as with `StopUser`."""
+    """The users that stopped by themselves, as with `StopUser`."""
 
 
 class ExceptionRecord(msgspec.Struct, frozen=True, rename="camel"):
@@ -359,7 +361,7 @@ class ExceptionRecord(msgspec.Struct, frozen=True, rename="camel"):
     """None if the traceback has no line of the user's files."""
     count: int
     message: str
-    """That of the first."""
+    """The message of the first exception."""
     first_ns: int
     """On the history's clock."""
     deaths: int
@@ -370,7 +372,7 @@ class ServiceRecord(msgspec.Struct, frozen=True, rename="camel"):
     """The steady state of a service around the run's faults."""
 
     periods: tuple[PeriodFigures, ...] = ()
-    """Those that could be measured."""
+    """The periods that could be measured."""
     recovered: bool | None = None
     """None if the run cannot tell."""
     recovery_ms: float | None = None
@@ -440,7 +442,7 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
     cpu: tuple[PeriodCpu, ...] = ()
     """Measured if the scenario expects a figure or the steady state."""
     lesson: Lesson | None = None
-    """None in verdicts of earlier releases."""
+    """The verdict's summary. None in verdicts of earlier releases."""
     doubts: tuple[str, ...] = ()
     """The names of the doubts among the `reasons`, as docs/reference/doubts.md lists them."""
     traffic: tuple[FaultTraffic, ...] = ()
@@ -462,7 +464,7 @@ class RunSummary(msgspec.Struct, frozen=True, rename="camel"):
 
     namespace: str
     name: str
-    """The scenario's; several runs may have had it."""
+    """The scenario's name, which several runs may share."""
     uid: str
     started_at: str
     title: str = ""

@@ -55,7 +55,7 @@ LOCKED: Final = "LOCKED"
 
 
 def short(name: str) -> str:
-    """The name of an order or a customer without the prefix of its load."""
+    """Returns the name of an order or a customer without the prefix of its load."""
     return name.partition("-")[2] or name
 
 
@@ -124,13 +124,13 @@ class Books(msgspec.Struct, frozen=True, rename="camel"):
     orders: list[OrderRow]
     ledger: list[Entry]
     spent: int
-    """By how much the customer's balance has fallen, in dollars."""
+    """How much the customer's balance has fallen, in dollars."""
     units_taken: int
-    """By how much the whole stock has fallen, for all customers."""
+    """How much the whole stock has fallen, for all customers."""
     units_shipped: int
     """The units in all customers' parcels."""
     read_models: dict[str, dict[str, str]] = {}
-    """For each projector, the states of the customer's orders."""
+    """The states of the customer's orders in each projector."""
     mails: dict[str, int] = {}
     """The number of confirmation mails for each order."""
 
@@ -159,7 +159,9 @@ class ParticipantPicture(msgspec.Struct, frozen=True, rename="camel", omit_defau
     in_doubt: tuple[PreparedOrder, ...] = ()
     waiting: tuple[WaitingOrder, ...] = ()
     gave_up: int = 0
-    """The number of orders that have given up waiting for a lock since it was last free of doubt."""
+    """The number of orders that gave up waiting for a lock since the participant last had no transaction in
+    doubt.
+    """
 
 
 class CoordinatorPicture(msgspec.Struct, frozen=True, rename="camel"):
@@ -167,5 +169,5 @@ class CoordinatorPicture(msgspec.Struct, frozen=True, rename="camel"):
 
     order: str
     votes: dict[str, str]
-    """By service: `yes`, or why it refused. A service that did not vote in time is missing."""
+    """Each service's vote: `yes`, or why it refused. A service that did not vote in time is missing."""
     committed: bool

@@ -21,7 +21,10 @@ def without_formulas(table: bytes) -> bytes:
     csv.field_size_limit(max(csv.field_size_limit(), len(text)))
     rows = list(csv.reader(io.StringIO(text, newline="")))
     text_columns = {index for index, name in enumerate(rows[0] if rows else ()) if name in _TEXT_COLUMNS}
-    escaped = [[_escape(cell, index in text_columns) for index, cell in enumerate(row)] for row in rows]
+    escaped: list[list[str]] = []
+    for row in rows:
+        escaped_row = [_escape(cell, index in text_columns) for index, cell in enumerate(row)]
+        escaped.append(escaped_row)
     if escaped == rows:
         return table
     output = io.StringIO()

@@ -20,16 +20,19 @@ WRITES: Final = {
     "DEL": f"DELETE FROM {TABLE} WHERE key = $1",
     "COMMIT": "COMMIT",
 }
-"""By the workload's command, whose arguments are the parameters."""
+"""The statement for each of the workload's commands, whose arguments are its parameters."""
 
 
 def begin(isolation: Isolation, *, reads_only: bool) -> str:
-    """The first statement of a transaction."""
+    """Returns the first statement of a transaction."""
     return f"BEGIN ISOLATION LEVEL {_LEVELS[isolation]}{' READ ONLY' if reads_only else ''}"
 
 
 def select(keys: int, *, locking: bool) -> str:
-    """Reads so many keys, which are its parameters. Its first column says whether the server is a replica."""
+    """Returns a statement that reads this many keys, given as parameters.
+
+    Its first column says whether the server is a replica.
+    """
     lock = " FOR UPDATE" if locking else ""
     values = (f"(SELECT value FROM {TABLE} WHERE key = ${n + 1}{lock})" for n in range(keys))
     return f"SELECT pg_is_in_recovery(), {', '.join(values)}"

@@ -1,6 +1,6 @@
 """How long a service may take to answer: a Scenario's `requestTimeout` and `endpointTimeouts`.
 
-The load and the judge must agree on which requests an endpoint's own timeout covers, so both ask here.
+The load and the judge must agree on which requests an endpoint's own timeout covers, so both use this module.
 """
 
 import re
@@ -18,14 +18,16 @@ _ID: Final = re.compile(r"(?<=/)(?:\d+|(?=[^/?]*\d)[0-9A-Fa-f-]{8,})(?=[/?]|$)|(
 class Timeouts(msgspec.Struct, frozen=True, rename="camel"):
     request_ms: float = DEFAULT_TIMEOUT_MS
     endpoints_ms: dict[str, float] = {}
-    """By the endpoint, as the Scenario names it."""
+    """The timeouts by endpoint, as the Scenario names it."""
 
     @property
     def longest_ms(self) -> float:
         return max([self.request_ms, *self.endpoints_ms.values()])
 
     def entry_for(self, key: str) -> str | None:
-        """The most exact entry of `endpoints_ms` for a request's type and name, such as `GET /cart?id=1`."""
+        """Returns the most exact entry of `endpoints_ms` for a request's type and name, such as `GET
+        /cart?id=1`.
+        """
         if not self.endpoints_ms:
             return None
         path = key.partition("?")[0]
@@ -36,11 +38,11 @@ class Timeouts(msgspec.Struct, frozen=True, rename="camel"):
         return None
 
     def of(self, key: str) -> float:
-        """The timeout of a request in milliseconds."""
+        """Returns the timeout of the request with this type and name, in milliseconds."""
         entry = self.entry_for(key)
         return self.request_ms if entry is None else self.endpoints_ms[entry]
 
 
 def route_of(endpoint: str) -> str:
-    """The endpoint with `{id}` for its ids: without `name=`, Locust makes an endpoint of every URL."""
+    """Returns the endpoint with `{id}` for its ids: without `name=`, Locust makes every URL an endpoint."""
     return _ID.sub("{id}", endpoint)

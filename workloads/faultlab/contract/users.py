@@ -13,7 +13,7 @@ from faultlab.contract.locustfile.left_behind import Miss
 
 USERS: Final = "users"
 TASK: Final = "TASK"
-"""In place of a method, for an operation that stands for a task because no request is known."""
+"""The pseudo-method of an operation that represents a task, because no request is known."""
 USER_STOPPED: Final = "timeout: no answer when its user was stopped"
 """The error of a request that was open when a shape took its user away: the answer might still have come."""
 UNCLASSIFIED: Final = "unclassified: "
@@ -33,7 +33,7 @@ class Raised(msgspec.Struct, rename="camel"):
     line: int | None
     """The innermost line in the user's own files; None if the traceback has none."""
     message: str
-    """That of the first."""
+    """The message of the first exception."""
     task: str
     """The qualified name of the task; empty outside tasks, as in `on_start` and in event listeners."""
     after: After
@@ -51,7 +51,7 @@ class FailedAtEnd(msgspec.Struct, rename="camel"):
 
     endpoint: str
     error: str
-    """That of the first."""
+    """The error of the first request."""
     count: int = 1
 
 
@@ -64,7 +64,10 @@ class UserClass(msgspec.Struct, rename="camel"):
     died: int = 0
     """Ended by an exception."""
     stopped: int = 0
-    """Ended by their own wish, as with `StopUser`. Users that a shape takes away are not counted."""
+    """The users that stopped by themselves, as with `StopUser`.
+
+    Users that a shape takes away are not counted.
+    """
     last_end_ns: int | None = None
     """When the last one died or stopped."""
     first_dismissed_ns: int | None = None
@@ -72,6 +75,8 @@ class UserClass(msgspec.Struct, rename="camel"):
 
 
 class UsersReport(msgspec.Struct, frozen=True, rename="camel"):
+    """What became of a load's users, with the exceptions and audits of their Locust file."""
+
     classes: tuple[UserClass, ...] = ()
     exceptions: tuple[Raised, ...] = ()
     """Several may have the same type and line: one for each task, worker and `after`."""
@@ -79,11 +84,11 @@ class UsersReport(msgspec.Struct, frozen=True, rename="camel"):
     """The tasks that ran to their end at least once."""
     failed_at_end: tuple[FailedAtEnd, ...] = ()
     exit_code: int = 0
-    """The one that the file has set, in any process; never Locust's own for failed requests."""
+    """The exit code that the file has set, in any process; never Locust's own for failed requests."""
     unfinished: bool = False
     """Whether a listener was cut off."""
     needed_users: dict[str, int] = {}
-    """For each class that was meant to run: how many users the load needs until the class gets one."""
+    """How many users the load needs until each class that was meant to run gets one."""
     misses: tuple[Miss, ...] = ()
     """What the file asked for, and would have found on the user's machine."""
     audits: tuple[Audit, ...] = ()
@@ -93,7 +98,7 @@ class UsersReport(msgspec.Struct, frozen=True, rename="camel"):
     waited_s: float = ENDING_LIMIT_S
     """How long the end of the load waited for the listener that is `unfinished`."""
     old_connections: tuple[tuple[int, int], ...] | None = None
-    """The first and last moment of each time in which the requests do not show how a new user fares.
+    """The start and end of each period in which the requests do not show how a new user fares.
 
     Requests then succeeded without opening a connection to the Service, or connections to it failed outside
     any request. None if the load did not follow its connections.
@@ -101,6 +106,6 @@ class UsersReport(msgspec.Struct, frozen=True, rename="camel"):
 
 
 def describe_exception(kind: str, file: str, line: int | None, message: str) -> str:
-    """`locustfile.py, line 19: KeyError: 'SHOP_KEY'`."""
-    place = file if line is None else f"{file}, line {line}"
-    return f"{place}: {kind}: {message}" if message else f"{place}: {kind}"
+    """Formats an exception as `locustfile.py, line 19: KeyError: 'SHOP_KEY'`."""
+    location = file if line is None else f"{file}, line {line}"
+    return f"{location}: {kind}: {message}" if message else f"{location}: {kind}"

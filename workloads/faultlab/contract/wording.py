@@ -37,7 +37,9 @@ _WEIGHTS: Final[dict[str, Weight]] = {
 
 
 def worded(event: MemberEvent) -> MemberEvent:
-    """The event with a message and a weight: its own, if it has any."""
+    """Returns the event unchanged if it has a message, and otherwise with a message and a weight for its
+    type.
+    """
     if event.message:
         return event
     sentence = (
@@ -48,7 +50,7 @@ def worded(event: MemberEvent) -> MemberEvent:
 
 
 def weighed(event: RunEvent) -> RunEvent:
-    """The event of a run with a weight: its own, if it has one."""
+    """Returns the run's event unchanged if it has a weight, and otherwise with the weight for its type."""
     if event.weight is not None:
         return event
     weight = _WEIGHTS.get(event.type, "news") if event.source == "member" else "news"

@@ -1,6 +1,6 @@
-"""Load: Locust users that speak RESP to the members and write down every operation.
+"""The load: Locust users that send requests to the members and record every operation.
 
-One process (or a Locust master with workers) a load pod. Importing Locust patches everything with
-gevent, so nothing but `faultlab-load` may import a `locustfile` module.
-`service` is the load on a service that is no store, by the user's own Locust file.
+Each load pod runs one process, or a Locust master with workers. Importing Locust patches everything with
+gevent, so only `faultlab-load` may import a `locustfile` module. The package `service` is the load on a
+service that is not a store, and runs the user's own Locust file.
 """

@@ -1,7 +1,7 @@
 """Records who changed a running load and when, inside the load so that no poll can miss a change.
 
-A history says what clients did, not that there should have been more of them. So every change is written down
-where it happens, with its moment, and goes into the status and into the history.
+A history says what clients did, but not that there should have been more of them. So every change is recorded
+where it happens, with its time, and goes into the status and into the history.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -14,7 +14,7 @@ from faultlab.contract.load import Blocker, LoadChange
 from faultlab.history.events import Event
 
 MAX_CHANGES: Final = 100
-"""Further ones are dropped: the first say all that a verdict needs."""
+"""Further changes are dropped: the first ones say all that a verdict needs."""
 
 HELD_UP_NS: Final = 1_000_000_000
 """A process stalled for this long counts as offering no load."""
@@ -34,7 +34,10 @@ _Rates = tuple[float | None, float | None]
 
 
 class ChangeLog:
-    """Keeps the changes of one load. `clock` is the history's, in nanoseconds; `start_ns` is its 0."""
+    """Records the changes of one load.
+
+    `clock` is the history's clock, in nanoseconds, and `start_ns` is its zero.
+    """
 
     def __init__(
         self, start_ns: int, clock: Callable[[], int], now: Callable[[], datetime] = lambda: datetime.now(UTC)
@@ -51,15 +54,18 @@ class ChangeLog:
             self.held_up(due_ns, now_ns, None)
 
     def held_up(self, start_ns: int, end_ns: int, blocker: Blocker | None) -> None:
-        """Records a stall, which is the machine's doing unless it has a blocker."""
+        """Records a stall.
+
+        It is attributed to the machine, unless `blocker` names a line of the Locust file.
+        """
         if len(self.changes) >= MAX_CHANGES // 2:
             return
         lasted_ns = end_ns - start_ns
         if blocker is None:
             description = f"was held up for {lasted_ns / 1e9:.1f} s {BY['machine']}"
         else:
-            place = f"{blocker.file}, line {blocker.line}"
-            description = f"was held up for {blocker.blocked_ns / 1e9:.1f} s by {place}"
+            location = f"{blocker.file}, line {blocker.line}"
+            description = f"was held up for {blocker.blocked_ns / 1e9:.1f} s by {location}"
         self._add("heldUp", "file" if blocker else "machine", description, start_ns, lasted_ns, blocker)
 
     def adopt(self, stalls: Iterable[LoadChange]) -> None:
@@ -71,8 +77,8 @@ class ChangeLog:
     def note(self, what: Any, by: Any, description: str, rates: _Rates = (None, None)) -> None:
         """Records a LoadChange. `description` continues "the load", as in `was stopped`."""
         # A shape may go on for ever, and must leave room for what others do.
-        most = MAX_CHANGES // 2 if by == "plan" and what != "ended" else MAX_CHANGES
-        if len(self.changes) < most:
+        limit = MAX_CHANGES // 2 if by == "plan" and what != "ended" else MAX_CHANGES
+        if len(self.changes) < limit:
             self._add(what, by, f"{description} {BY[by]}", self._clock(), rates=rates)
 
     def _add(

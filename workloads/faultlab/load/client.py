@@ -1,25 +1,25 @@
 """A client with a home member, which runs one operation at a time and records each.
 
-Its workload (`faultlab.load.workloads`) says how an operation is asked for and what an answer proves. What a
-refusal means for the history, or that no answer came, is decided here and nowhere else: fail it certainly
-did not happen, info nobody knows.
+Its workload (`faultlab.load.workloads`) defines how an operation is requested and what a reply proves. What a
+refusal or a missing reply means for the history is decided here and nowhere else: `fail` if the operation
+certainly did not happen, and `info` if the outcome is unknown.
 
-**Sessions and retries.** A client opens a session by itself and sends each write within it, under a number
-of its own (`REQ`). Where the outcome is unknown - no answer in time, a connection lost, `-UNKNOWN` - it sends
-the same number again, at the other members in turn, until somebody says what became of it or its time for
-that is over. The session sees to it that the write is applied once however often it arrives, so the history
-holds it as the one operation that it is: from the first invocation to the answer that it finally had. Only
-without an answer is it `info`. A refusal of what was sent again proves nothing about what was sent before, so
-it is no answer; a refusal of what was sent once is one (`fail`), and is not retried. Reads are sent once.
+**Sessions and retries.** A client opens a session by itself and sends each write within it, under a sequence
+number (`REQ`). The outcome is unknown after a timeout, a lost connection or `-UNKNOWN`. The client then sends
+the same number to the other members in turn, until one reports the outcome or the retry limit is reached. The
+session ensures that the write is applied once however often it arrives, so the history records it as one
+operation, from the first invocation to the final reply. Only without a reply is it `info`. A refusal of a
+retry proves nothing about the earlier attempts, so it does not count as a reply. A refusal of the first
+attempt does (`fail`), and is not retried. Reads are sent once.
 
-Where a dialect has no sessions, what is unknown stays so, and what was refused is sent again only if the
-dialect says that such a refusal is soon over.
+If a driver has no sessions, an unknown outcome stays unknown, and a refused request is sent again only if the
+driver marks that refusal as transient.
 
-**Home.** Whatever happened, the next operation begins at home, so every side of a cut keeps the clients that
-are at home there; one whose home cannot decide anything spends a bounded time elsewhere before it is back.
-Where members redirect, a client stays with the member that it was sent to for as long as that one answers and
-leads; then it asks at home again. Where a dialect has a guide, that one says whom each operation goes to,
-from where the client is at home. The history names the members that each operation really went to.
+**Home.** Whatever happened, the next operation begins at the home member, so each side of a partition keeps
+the clients whose home is there. A client whose home cannot decide anything spends a bounded time elsewhere
+before it returns. If members redirect, a client stays with the member that it was sent to for as long as that
+member replies and leads; then it returns home. If a driver has a `MemberSelector`, that picks the member for
+each operation, given the client's home. The history names the members that each operation really went to.
 
 **Roaming.** A roaming client makes the next member its home before each operation. It keeps a connection to
 each member, so that connecting does not count towards latency.
@@ -52,14 +52,14 @@ INDEFINITE_ERRORS = ("UNKNOWN",)
 """Error codes after which the operation may have happened; every other error reply is definite."""
 
 _REFUSALS = ("NOTLEADER", "BUSY", "MOVED")
-"""Error codes that say nothing of what was sent before."""
+"""Error codes that say nothing about the outcome of earlier attempts."""
 _LOST_SESSIONS = ("SESSIONEXPIRED", "SESSIONSTALE")
 
 RETRY_PAUSE_S = 0.05
 """The pause before every retry but the first; an election takes longer than this."""
 
 GONE_S = 2.0
-"""A member that is made anew has its name back by then."""
+"""A member that is recreated has its DNS name back within this time."""
 
 STOPPED = "the client was stopped before it had an answer"
 
@@ -72,11 +72,11 @@ class OperationResult(NamedTuple):
     latency_ms: float
     error: str | None
     answered: bool
-    """Whether the system did its work: a cas that lost its race was decided, though it is a `fail`."""
+    """Whether the system did its work. That is true of a cas that lost its race, although it is a `fail`."""
 
 
 class _Refused(Exception):
-    """The member has answered with an error."""
+    """The member replied with an error."""
 
 
 class _MemberChannel:
@@ -110,7 +110,7 @@ class _Result(NamedTuple):
     error: str | None = None
     term: int | None = None
     decided: bool = False
-    """Whether the workload took the reply for an answer."""
+    """Whether the workload took the reply as a definite outcome."""
     version: int | None = None
 
 
@@ -135,13 +135,16 @@ class Client:
         sleep: Callable[[float], None] = time.sleep,
         clock: Callable[[], int] = time.monotonic_ns,
     ) -> None:
-        """`members`: whom a redirect may name, and who is asked what became of an operation. `sent_again`: if
-        there are any, just what met such a refusal is sent again, and nothing else. `guide`: knows whom to
-        send to instead of home. `clock` counts the time of `sleep`, in nanoseconds."""
+        """Creates a client whose home is `member`.
+
+        `members` are those that a redirect may name, and that retries go to. If `transient_errors` is not
+        empty, only requests refused with one of these codes are sent again. `guide` picks the member to send
+        to instead of home. `clock` measures the time of `sleep`, in nanoseconds.
+        """
         self.member = member
         """The member that receives the next operation."""
         self._home = self._next_home = member
-        self._members = {(each.host, each.client_port): each for each in (member, *members)}
+        self._members = {(peer.host, peer.client_port): peer for peer in (member, *members)}
         self._recorder = recorder
         self._mixture = mixture
         self._timeout_s = timeout_s
@@ -170,11 +173,11 @@ class Client:
         """Performs the operation once and records its invocation and completion, even if interrupted."""
         self._select_member()
         unroutable = self._follow_route(operation)
-        asked, pod = self.member, pod_name(self.member)
+        first_member, pod = self.member, pod_name(self.member)
         invoked_ns = self._recorder.invoke(self._process, operation, pod, intended_ns, self._first_process)
         since_ns = invoked_ns if intended_ns is None else intended_ns
         try:
-            answer, attempts = (unroutable, 1) if unroutable else self._execute(operation)
+            result, attempts = (unroutable, 1) if unroutable else self._execute(operation)
         except BaseException:
             self._disconnect()  # Or the next operation would continue a transaction that is half done.
             last = pod_name(self.member)
@@ -186,18 +189,18 @@ class Client:
         latency_ms = self._recorder.complete(
             self._process,
             operation,
-            answer.type,
+            result.type,
             since_ns=since_ns,
-            member=pod if answer.member is asked else pod_name(answer.member),
-            value=answer.value,
-            term=answer.term,
-            error=answer.error,
+            member=pod if result.member is first_member else pod_name(result.member),
+            value=result.value,
+            term=result.term,
+            error=result.error,
             attempts=attempts,
-            version=answer.version,
+            version=result.version,
         )
-        if answer.type == "info":
+        if result.type == "info":
             self._process = self._recorder.new_process()
-        return OperationResult(answer.type, answer.value, latency_ms, answer.error, answer.decided)
+        return OperationResult(result.type, result.value, latency_ms, result.error, result.decided)
 
     def close(self) -> None:
         self._disconnect()
@@ -258,7 +261,7 @@ class Client:
         return ("REQ", str(self._session), str(self._number)), None
 
     def _send(self, operation: Invocation, number: tuple[str, ...]) -> _Result:
-        """Sends it for the first time."""
+        """Sends the operation for the first time, to the current member."""
         member = self.member
         try:
             result = self._request(operation, number, self._connected(), member, self._timeout_s)
@@ -266,9 +269,9 @@ class Client:
             self._replace_lost_home(gone=isinstance(refusal, Gone))
             self._go_home()
             return _Result("fail", member, error=str(refusal))
-        except Indefinite as doubt:
+        except Indefinite as error:
             self._go_home()
-            return _Result("info", member, error=str(doubt))
+            return _Result("info", member, error=str(error))
         self._gone_since_ns = None
         if result.error and not result.decided:
             self._handle_reply(result.error)
@@ -315,7 +318,10 @@ class Client:
         )
 
     def _retry(self, operation: Invocation, number: tuple[str, ...], doubt: _Result) -> tuple[_Result, int]:
-        """Asks one member after another what became of it; the answer, and how often it was sent."""
+        """Resends an operation with an unknown outcome to one member after another.
+
+        Returns the result and the number of attempts.
+        """
         deadline_ns = self._clock() + int(self._retry_limit_s * 1e9)
         others = cycle(self._ring_after(doubt.member))
         target: PeerAddress | None = None
@@ -323,13 +329,13 @@ class Client:
         while (left_s := (deadline_ns - self._clock()) / 1e9) > 0:
             member, target = target or next(others), None
             attempts += 1
-            answer = self._ask(operation, number, member, min(left_s, self._timeout_s))
-            code, _, rest = (answer.error or "").partition(" ")
-            if answer.type != "info" and code not in _REFUSALS:
-                return answer, attempts
+            result = self._ask(operation, number, member, min(left_s, self._timeout_s))
+            code, _, rest = (result.error or "").partition(" ")
+            if result.type != "info" and code not in _REFUSALS:
+                return result, attempts
             if code in _LOST_SESSIONS:
                 self._session = None
-                return answer, attempts
+                return result, attempts
             if code == "MOVED":
                 target = self._named(rest)
             doubt = doubt._replace(member=member)
@@ -339,25 +345,29 @@ class Client:
     def _ask(
         self, operation: Invocation, number: tuple[str, ...], member: PeerAddress, timeout_s: float
     ) -> _Result:
-        """Sends it again, over a connection for just that."""
+        """Sends the operation again, over a connection that is opened for this attempt only."""
         try:
             connection = self._connect(member, timeout_s)
             try:
-                answer = self._request(operation, number, connection, member, timeout_s)
+                result = self._request(operation, number, connection, member, timeout_s)
             finally:
                 connection.close()
         except ClientError as error:
             return _Result("info", member, error=str(error))
-        lost = (answer.error or "").partition(" ")[0] in _LOST_SESSIONS
-        return answer._replace(type="info") if lost else answer
+        lost = (result.error or "").partition(" ")[0] in _LOST_SESSIONS
+        return result._replace(type="info") if lost else result
 
     def _ring_after(self, member: PeerAddress) -> list[PeerAddress]:
+        """Returns all members in ring order, starting after `member` and ending with it."""
         ring = list(self._members.values())
-        at = ring.index(member) + 1
-        return [*ring[at:], *ring[:at]]
+        start = ring.index(member) + 1
+        return [*ring[start:], *ring[:start]]
 
     def _connected(self) -> Connected:
-        """Returns the connection for a whole operation, so only this may replace one."""
+        """Returns the connection for a whole operation.
+
+        Only this method replaces one, so never within an operation.
+        """
         if self._connection is None:
             self._connection = self._idle.pop(self.member.name, None)
         if self._connection is None or is_outdated(self._connection):
@@ -366,7 +376,7 @@ class Client:
         return self._connection
 
     def _handle_reply(self, error: str) -> None:
-        """Does what an error reply asks for."""
+        """Follows a redirect, returns home or drops the session, as the error's code requires."""
         code, _, rest = error.partition(" ")
         if code == "MOVED":
             self._move(self._named(rest) or self.member)
@@ -376,12 +386,14 @@ class Client:
             self._session = None
 
     def _named(self, target: str) -> PeerAddress | None:
-        """The member that a redirect names (`0 HOST:PORT`), None where there is no such member."""
+        """Returns the member that a redirect (`0 HOST:PORT`) names, or None if there is no such member."""
         host, _, port = target.rpartition(" ")[2].rpartition(":")
         return self._members.get((host, int(port))) if port.isdigit() else None
 
     def _replace_lost_home(self, *, gone: bool) -> None:
-        """Where any member takes any request, a client whose home has left for good moves to the next one."""
+        """Moves the client's home to the next member if its home has left for good and any member takes any
+        request.
+        """
         if not gone or not self._sent_again or self.member is not self._home:
             return
         now_ns = self._clock()
@@ -397,7 +409,10 @@ class Client:
         self.member = self._home
 
     def _move(self, member: PeerAddress) -> None:
-        """The next operation goes to `member`, over a connection of its own."""
+        """Makes `member` the target of the next operation.
+
+        A roaming or routing client keeps the old connection.
+        """
         if member is not self.member:
             if (self._roam or self._route) and self._connection:
                 self._idle[self.member.name], self._connection = self._connection, None

@@ -1,7 +1,7 @@
 """Coordinates one pod's load: one process with its users, or a master with its workers.
 
-With workers, Locust's master holds the page and tells the workers what to do; they report what they counted
-twice a second by a message of their own, since Locust's statistics know nothing of `info`.
+With workers, Locust's master serves the page and directs the workers. They report their counts twice a second
+in a custom message, since Locust's statistics know nothing of `info`.
 """
 
 import logging
@@ -69,7 +69,10 @@ class Coordinator(Generic[WorkerT]):
         new_worker: Callable[[int], WorkerT],
         user_log: UserLog | None = None,
     ) -> None:
-        """`new_worker` makes the worker of this process from its number. A load on a service has a log."""
+        """`new_worker` creates this process's worker from its number.
+
+        Only a load on a service has a `user_log`.
+        """
         self._user_log = user_log
         self._problem = ""
         """Why the master has failed."""
@@ -96,7 +99,7 @@ class Coordinator(Generic[WorkerT]):
         self.begun_ns: int | None = None
         """When the lab started the shape and the stop conditions."""
         self._ended = ""
-        """Which stop condition was met."""
+        """A description of the stop condition that was met; empty while there is none."""
         self._ticks = AllTicks(config.workers)
         self._ticker: Ticker | None = None
         self._addresses = addresses.first_addresses(config.members)
@@ -130,10 +133,11 @@ class Coordinator(Generic[WorkerT]):
                 gevent.spawn(self._watch_worker, worker)
 
     def finish(self) -> None:
-        """Ends the load; workers finish only once all of them have drained (see `_take_report`)."""
+        """Ends the load; workers finish only once all of them have drained (see `_handle_report`)."""
         self._finishing = True
         if self._of_service and isinstance(self._runner, MasterRunner):
-            # There is no final read to wait for, and a worker that Locust has stopped is deaf for a while.
+            # There is no final read to wait for, and a worker that Locust has
+            # stopped misses messages for a while.
             self._closing = True
             self._runner.send_message("faultlab-finish")
         self._drain()
@@ -149,11 +153,11 @@ class Coordinator(Generic[WorkerT]):
 
     @property
     def rate(self) -> float | None:
-        """The operations a second that are due now; None where replies set the pace."""
-        wanted = self._offer.arrival.rate if self._offer.arrival else None
-        if wanted is None:
+        """The operations per second that are due now; None if replies set the pace."""
+        requested = self._offer.arrival.rate if self._offer.arrival else None
+        if requested is None:
             return None
-        return self._times * (min(wanted, self._offer.at_most) if self._offer.at_most else wanted)
+        return self._times * (min(requested, self._offer.at_most) if self._offer.at_most else requested)
 
     @property
     def stopped(self) -> bool:
@@ -184,11 +188,11 @@ class Coordinator(Generic[WorkerT]):
 
     @property
     def start_ms(self) -> int:
-        """The history's 0 on the wall clock, in milliseconds since 1970."""
+        """The history's time zero on the wall clock, in milliseconds since 1970."""
         return _now_ms() - (time.monotonic_ns() - self._start_ns) // 1_000_000
 
     def problem(self, offer: LoadOffer) -> str | None:
-        """Why the offer cannot be followed, None where it can."""
+        """Returns why the offer cannot be applied, or None if it can."""
         if offer.at_most is not None and offer.at_most <= 0:
             return "atMost must be above 0 operations/s"
         users = self._offer.users if offer.users is None else offer.users
@@ -222,7 +226,10 @@ class Coordinator(Generic[WorkerT]):
         return True
 
     def relocate(self, current: dict[str, str | None]) -> None:
-        """Takes the pods' addresses by name. A worker that misses them gets them after its next report."""
+        """Updates the pods' addresses, given by name.
+
+        A worker that misses them gets them after its next report.
+        """
         self._use_addresses(addresses.succeeded(self._addresses, current))
         if isinstance(self._runner, MasterRunner):
             self._runner.send_message("faultlab-addresses", self._addresses)
@@ -245,13 +252,13 @@ class Coordinator(Generic[WorkerT]):
         self._users_wanted = users
 
     def stopping(self) -> None:
-        """Locust stops its users. Unless the load is ending, that was not the lab's wish."""
+        """Records that Locust is stopping its users, unless the lab itself is ending the load."""
         if self._finishing or self._locust_stops or self.phase == "failed":
             return
         if self._config.locustfile is not None and not has_request_context():
             self._locust_stops = True
             if isinstance(self._runner, MasterRunner):
-                # Before Locust's own message, or the workers would take the end for a wish for fewer users.
+                # Before Locust's own message, or the workers would take the end for a cut in the user count.
                 self._runner.send_message("faultlab-drain")
             self._change_log.note("ended", "file", "ended")
             self._end(BY["file"])
@@ -259,7 +266,7 @@ class Coordinator(Generic[WorkerT]):
             self._change_log.note("stopped", "page" if has_request_context() else "locust", "was stopped")
 
     def statistics_reset(self) -> None:
-        """Locust's numbers begin at 0 again, and say nothing of what was before."""
+        """Records that Locust's statistics were reset, after which they say nothing about the time before."""
         if not self._finishing:
             self._change_log.note("statistics", "page", "had its statistics reset")
 
@@ -280,7 +287,8 @@ class Coordinator(Generic[WorkerT]):
             wall_time=now.isoformat(timespec="microseconds").replace("+00:00", "Z"),
             started_at_monotonic_ns=self._start_ns,
             running_since_monotonic_ns=min(
-                (r.first_completion_ns for r in reports if r.first_completion_ns is not None), default=None
+                (report.first_completion_ns for report in reports if report.first_completion_ns is not None),
+                default=None,
             ),
             message=next((report.problem for report in reports if report.problem), self._problem),
             unread=sum(report.unread for report in reports),
@@ -319,19 +327,19 @@ class Coordinator(Generic[WorkerT]):
         return errors.together([*own, *(report.errors for report in self._reports.values())], ahead_ms)
 
     def history(self) -> Iterator[bytes]:
-        """The history so far, merged by time over all workers and with what changed the load."""
+        """Yields the history so far, merged by time over all workers, including the changes to the load."""
         if self.worker:
             self.worker.recorder.flush()
         yield from merged_history(self._config, list(self._change_log.events()))
         yield from self._last_events()
         if self._user_log is not None:
-            of_workers = [report.users for report in self._reports.values() if report.users]
-            users = msgspec.to_builtins(merge_reports([self._user_log.report(), *of_workers]))
+            worker_reports = [report.users for report in self._reports.values() if report.users]
+            users = msgspec.to_builtins(merge_reports([self._user_log.report(), *worker_reports]))
             now_ns = time.monotonic_ns() - self._start_ns
             yield encode_event(Event(NEMESIS, "info", USERS, None, users, now_ns)) + b"\n"
 
     def _last_events(self) -> Iterator[bytes]:
-        """Further lines for the history, between its operations and the report on its users."""
+        """Yields further lines for the history, between its operations and the report on its users."""
         return iter(())
 
     def _phase(self, phases: list[str]) -> Any:
@@ -370,7 +378,10 @@ class Coordinator(Generic[WorkerT]):
                 return
 
     def _watch_worker(self, worker: WorkerT) -> None:
-        """The master runs no user, so it may go on while a worker stands still."""
+        """Watches a worker for stalls.
+
+        The master runs no users, so it may keep running while a worker is stalled.
+        """
         while worker.phase in ("starting", "running"):
             due_ns, was_running = time.monotonic_ns() + int(WATCH_S * 1e9), worker.phase == "running"
             gevent.sleep(WATCH_S)
@@ -384,20 +395,20 @@ class Coordinator(Generic[WorkerT]):
         self._change_log.held_up(stall.start_ns, stall.end_ns, stall.blocker)
 
     def multiply(self, times: float) -> None:
-        """Sets the load's multiplier."""
+        """Scales the load's rate, or in a closed loop its user count, by a multiplier of its shape."""
         if times == self._times:
             return
         before, self._times = self.rate, times
-        note = self._config.shape is not None and self._config.shape.waves is None
+        should_record = self._config.shape is not None and self._config.shape.waves is None
         if self.rate is None:
             users = max(round(self._base_users * times), self._config.workers)
             if users != self._users_wanted:
-                if note:
+                if should_record:
                     self.users_asked(users, "plan")
                 self._users_wanted = users
                 gevent.spawn(self._start, users)
             return
-        if note:
+        if should_record:
             self._change_log.note("rate", "plan", f"was changed from {_rate(before)} to {_rate(self.rate)}")
         if self.worker:
             self.worker.steer(self.rate)
@@ -410,7 +421,7 @@ class Coordinator(Generic[WorkerT]):
         self._end(why)
 
     def _end(self, why: str) -> None:
-        """In a scenario the load only drains, since active faults could break the final read."""
+        """Ends the load. In a scenario it only drains, since active faults could break the final read."""
         self._ended = why
         # In a greenlet of its own: Locust may be waiting for the caller before it stops the users.
         gevent.spawn(self._drain if self._config.held_back else self.finish)
@@ -425,7 +436,10 @@ class Coordinator(Generic[WorkerT]):
         return type(shape).__name__ if shape else ""
 
     def _drain(self) -> None:
-        """A store's users end by themselves. Locust stops those of a service, with all its events."""
+        """Stops starting operations.
+
+        A store's users then end by themselves; Locust stops a service's, with all its events.
+        """
         if self.worker is None and self._runner:
             self._runner.send_message("faultlab-drain")
         if self._of_service and not self._locust_stops:
@@ -473,7 +487,7 @@ class Coordinator(Generic[WorkerT]):
         if report.addresses != self._addresses:
             environment.runner.send_message("faultlab-addresses", self._addresses, client_id=msg.node_id)
         if self._finishing and report.phase not in ("finishing", "finished"):
-            # Locust passes over workers that were just stopped when it sends something to all.
+            # Locust's broadcasts skip workers that were just stopped.
             environment.runner.send_message("faultlab-drain", client_id=msg.node_id)
         if self._closing and self._of_service and report.phase != "finished":
             environment.runner.send_message("faultlab-finish", client_id=msg.node_id)

@@ -1,8 +1,8 @@
 """The key distributions and their registry.
 
-They draw numbers from the one generator that the load has (`mixture.py`); what the keys are called is the
-keyspace's business. All follows from the seed, and with `moving` from the time. A process of a load knows
-what it wrote itself, not what others did: with several, `latest` means the latest of its own.
+They draw key numbers from the load's one random generator (`mixture.py`), and the keyspace turns those into
+names. The seed determines everything, together with the time for `moving`. A load process knows only what it
+wrote itself, so with several processes `latest` means its own latest writes.
 """
 
 import random
@@ -22,7 +22,7 @@ class Draw(Protocol):
     """Draws the keys' numbers for one process, from 0 up to `Keys.count`."""
 
     def next(self, *, reads: bool, at_s: float) -> int:
-        """The number for an operation that only reads, or that changes its key; `at_s` after the start."""
+        """Returns the key's number for a read or a write that happens `at_s` after the start."""
         ...
 
 
@@ -44,7 +44,7 @@ class Weighted:
 
 
 class HotSpot:
-    """`hotspot`: a part of the operations goes to a few keys, or to one: the celebrity."""
+    """`hotspot`: a share of the operations goes to a few keys, or to one: the celebrity."""
 
     def __init__(self, keys: Keys, generator: random.Random, _worker: int, _workers: int) -> None:
         self._keys = keys
@@ -77,7 +77,7 @@ class Latest(Weighted):
         self._count = keys.count
         self._random = generator
         self._written = deque(range(keys.count), maxlen=keys.count)
-        """The last first; to begin with as if each key had been written once."""
+        """The written keys, latest first. Initially it is as if each key had been written once."""
 
     def next(self, *, reads: bool, at_s: float) -> int:
         if reads:
@@ -88,7 +88,7 @@ class Latest(Weighted):
 
 
 class Sequential:
-    """`sequential`: each write takes the next new key, as ids of a database go; reads are of any before it.
+    """`sequential`: each write takes the next new key, like a database's ids; reads take any earlier key.
 
     Processes take the numbers in turn. After the last one the first comes again.
     """
@@ -116,4 +116,7 @@ DISTRIBUTIONS: Final[dict[Distribution, Callable[[Keys, random.Random, int, int]
     "latest": Latest,
     "sequential": Sequential,
 }
-"""Made with the generator, the process's number and how many processes there are."""
+"""The constructors by name.
+
+Each takes the keys, the generator, the process's number and the process count.
+"""

@@ -1,7 +1,7 @@
 """The Faults tab of Locust's page, and what it shows.
 
-Locust's own tabs hold tables and charts against its own clock. So the tab is declared as Locust has it, and a
-script of ours (`web/src/locust-tab.ts`) puts our page into it.
+Locust's own tabs can only hold tables, and charts against Locust's clock. So the tab is declared in Locust's
+way, and a script (`web/src/locust-tab.ts`) puts the lab's page into it.
 """
 
 import secrets
@@ -103,10 +103,10 @@ class FaultsTab:
 
         @app.get("/faultlab/timeline")
         def timeline() -> Response:
-            news = self._timeline.read(
+            events = self._timeline.read(
                 request.args.get("after", ""), self._coordinator.now_ms, self._coordinator.errors()
             )
-            return Response(msgspec.json.encode(news), mimetype="application/json")
+            return Response(msgspec.json.encode(events), mimetype="application/json")
 
         @app.post("/faultlab/lab")
         def add_news() -> Response:

@@ -1,8 +1,8 @@
 """The final read: after the load has ended every key is read once more, as part of the history.
 
-A write that was acknowledged and lost is found even if nobody happened to read it. A reader asks the members
-in turn. Many keys have several readers, each with a stretch of its own: where a store divides its keys by
-ranges, one member would otherwise have to answer all of them, one after the other.
+It finds a write that was acknowledged and lost, even if nobody happened to read it. A reader tries the
+members in turn. Many keys are divided among several readers, each with a range of its own: if a store divides
+its keys by ranges, one member would otherwise have to serve all of them, one after the other.
 
 With `every_member`, each key is read at each member, which shows whether the replicas have converged.
 """
@@ -20,13 +20,13 @@ LIMIT_S: Final = 20.0
 """The time limit of the final read."""
 RETRY_S: Final = 0.1
 TRIES: Final = 3
-"""A member that fails this often in a row is passed over while others answer: its pod may be gone."""
+"""A member that fails this often in a row is skipped while others answer: its pod may be gone."""
 READERS: Final = 16
 KEYS_OF_ONE: Final = 500
 """One reader is enough for up to this many keys."""
 
 Together = Callable[[Sequence[Callable[[], None]]], None]
-"""Runs all of them and returns when they have ended."""
+"""A function that runs all the given tasks, and returns when they have ended."""
 
 
 def one_by_one(tasks: Sequence[Callable[[], None]]) -> None:
@@ -47,7 +47,7 @@ class FinalRead:
         clock: Callable[[], int],
         every_member: bool = False,
     ) -> None:
-        """`clients` makes one for each member; `clock` returns nanoseconds."""
+        """`clients` creates one client for each member; `clock` returns nanoseconds."""
         self.unread = 0
         self._reads = reads
         self._clients = clients
@@ -57,7 +57,7 @@ class FinalRead:
         self._give_up_ns = 0
 
     def run(self, together: Together) -> None:
-        """Returns once all is read, or the time is over."""
+        """Reads all keys, and returns when that is done or the time is up. `together` runs the readers."""
         self._give_up_ns = self._clock() + int(LIMIT_S * 1e9)
         readers = 1 if len(self._reads) <= KEYS_OF_ONE and not self._every_member else READERS
         ends = [len(self._reads) * reader // readers for reader in range(readers + 1)]
@@ -77,17 +77,17 @@ class FinalRead:
                 client.close()
 
     def _read_at_one(self, number: int, clients: Sequence[Client], failures: Counter[Client]) -> bool:
-        """Asks the clients in turn until one has an answer; returns False if time ran out."""
-        turn = number
+        """Tries the read with the clients in turn until one succeeds; returns False if time ran out."""
+        attempt = number
         while self._clock() < self._give_up_ns:
             if all(failures[client] >= TRIES for client in clients):
                 failures.clear()
             answering = [client for client in clients if failures[client] < TRIES]
-            client = answering[turn % len(answering)]
+            client = answering[attempt % len(answering)]
             if client.perform(self._reads[number], None).type == "ok":
                 failures[client] = 0
                 return True
             failures[client] += 1
-            turn += 1
+            attempt += 1
             self._sleep(RETRY_S)
         return False

@@ -20,8 +20,11 @@ def import_locust(module: str = "locust") -> None:
 
 @contextmanager
 def _entry_points_read_once() -> Iterator[None]:
-    """gevent looks for plugins before and after each module that it patches, and each time Python would read
-    the metadata of all installed packages again."""
+    """Reads the installed entry points only once within the block.
+
+    gevent looks for plugins before and after each module that it patches, and each time Python would read the
+    metadata of all installed packages again.
+    """
     read = metadata.entry_points
     metadata.entry_points = read().select
     try:

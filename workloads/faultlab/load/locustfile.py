@@ -48,7 +48,7 @@ def _new_worker(number: int) -> Worker:
 
 coordinator = Coordinator(CONFIG, START_NS, _new_worker)
 successes: Successes
-"""Made with Locust's statistics."""
+"""The counter of successful operations. It is created once Locust's statistics exist."""
 
 
 class MemberUser(User):
@@ -67,7 +67,9 @@ class MemberUser(User):
 
     @task
     def operate(self) -> None:
-        """Several operations: Locust's own way from one task to the next takes as long as one of them."""
+        """Runs several operations, because Locust's overhead between two tasks takes as long as one
+        operation.
+        """
         worker = coordinator.worker
         if worker is None:
             raise StopUser
@@ -111,7 +113,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
 
 @events.quitting.add_listener
 def _on_quitting(environment: Environment, **_: Any) -> None:
-    """Without a page nobody posts to /faultlab/finish: the end of Locust's run is the end of the load."""
+    """Finishes a headless load when Locust's run ends, since nobody can post to /faultlab/finish."""
     successes.flush()
     if coordinator.worker and environment.parsed_options and environment.parsed_options.headless:
         coordinator.finish()

@@ -14,8 +14,10 @@ class Login(NamedTuple):
 
 
 def read_login(config: LoadConfig) -> Login | None:
-    """Reads the login from `login_dir`, None where there is none; raises OSError where they cannot be
-    read."""
+    """Reads the login from `login_dir`; None if that is not set.
+
+    Raises OSError if the files cannot be read.
+    """
     if config.login_dir is None:
         return None
     folder = Path(config.login_dir)

@@ -26,7 +26,9 @@ EPILOG = "Locust's page is on the port; beside it /faultlab/status, /faultlab/fi
 
 
 def main() -> None:
-    """Exits 2 with one line where the configuration is not usable; else with Locust's code."""
+    """Runs the load. Exits with 2 and one line if the configuration is unusable, and otherwise with Locust's
+    code.
+    """
     options = _parser().parse_args()
     try:
         config = msgspec.json.decode(options.config.read_bytes(), type=LoadConfig)
@@ -46,6 +48,7 @@ def main() -> None:
 
 
 def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
+    """Prepares the user's files, and then runs Locust's own `main` in this process."""
     if config.locustfile is not None:
         if problem := placeholder_problem(config.locustfile):
             raise Unusable(problem)
@@ -60,7 +63,7 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
         own_client.prepare(config.own_client, Path(config.data_dir))
     os.environ["FAULTLAB_LOAD_START_NS"] = str(time.monotonic_ns())
     sys.argv = ["locust", *_locust_arguments(config, options)]
-    import_locust("locust.main")  # patches everything: not before the decision is made
+    import_locust("locust.main")  # patches everything, so only after the checks
     from locust.main import main as locust_main
 
     locust_main()
@@ -105,11 +108,11 @@ def problem_of(config: LoadConfig) -> str | None:
         return "arrival: constantRate needs operationsPerSecond above 0"
     if config.own_client is not None or config.speaks == SPEAKS:
         return plan.problem_of(config.shape, config.stop) or own_client.problem_of(config)
-    of_service = config.speaks in SERVICE_PROTOCOLS or config.locustfile is not None
-    if not of_service and config.reconnect_every_ms is not msgspec.UNSET:
+    is_service_load = config.speaks in SERVICE_PROTOCOLS or config.locustfile is not None
+    if not is_service_load and config.reconnect_every_ms is not msgspec.UNSET:
         return f"reconnectEvery: only for a service, and this system speaks {config.speaks}; leave it out"
     return plan.problem_of(config.shape, config.stop) or (
-        settings.problem_of(config) if of_service else dialects.problem_of(config)
+        settings.problem_of(config) if is_service_load else dialects.problem_of(config)
     )
 
 
@@ -126,10 +129,10 @@ def _problem_of_keys(keys: Keys) -> str | None:
 
 
 def _locust_arguments(config: LoadConfig, options: argparse.Namespace) -> list[str]:
-    of_service = config.speaks in SERVICE_PROTOCOLS
+    is_service_load = config.speaks in SERVICE_PROTOCOLS
     arguments = [
         "--locustfile",
-        str(Path(__file__).parent / ("service/locustfile.py" if of_service else "locustfile.py")),
+        str(Path(__file__).parent / ("service/locustfile.py" if is_service_load else "locustfile.py")),
         "--users",
         str(config.users),
         "--spawn-rate",
@@ -137,12 +140,13 @@ def _locust_arguments(config: LoadConfig, options: argparse.Namespace) -> list[s
         "--stop-timeout",
         str(settings.STOP_TIMEOUT_S),
     ]
-    if of_service:
+    if is_service_load:
         arguments += ["--host", settings.host_of(config)]
     if config.locustfile is not None:
         arguments += ["--config", str(config_file(Path(config.data_dir)))]
     if config.workers > 1:
-        # Locust's own is the same for all loads of a machine: the second one's workers would join the first.
+        # Locust's default port is the same for all loads of a machine, so a second load's workers would join
+        # the first.
         port = str(_free_port())
         arguments += ["--processes", str(config.workers), "--master-bind-host", "127.0.0.1"]
         arguments += ["--master-bind-port", port, "--master-port", port]
@@ -167,7 +171,10 @@ def _free_port() -> int:
 
 
 def page_host(listen: str) -> str:
-    """Locust opens one socket. Bound to `::` it takes both families, where the kernel has both."""
+    """Returns the address for Locust's one socket.
+
+    Bound to `::`, it takes both families if the kernel has both.
+    """
     if bare_host(listen) != ALL_ADDRESSES or socket.has_dualstack_ipv6():
         return bare_host(listen)
     return "0.0.0.0"

@@ -1,6 +1,6 @@
 """Draws the next operation: its kind by the mix, its key by the distribution, all from one seed.
 
-What can be drawn is in the table of workloads; nothing here knows an operation but the read.
+The table of workloads defines what can be drawn. The only operation that this module knows is the read.
 """
 
 import random
@@ -28,9 +28,10 @@ from faultlab.load.workloads.list_transactions import ListTransactions
 
 
 class Mixture:
-    """The workloads of one process, mixed as a LoadTest wants them.
+    """The workloads of one process, mixed with the weights of a LoadTest.
 
-    Reads are spread over the workloads as what changes their keys is; those that have no weight are not read.
+    Reads are spread over the workloads in the same proportion as their writes. A workload without weight is
+    not read.
     """
 
     def __init__(
@@ -46,8 +47,11 @@ class Mixture:
         sole: Callable[[Keyspace, random.Random], SoleWorkload] | None = None,
         numbers_from: int | None = None,
     ) -> None:
-        """With `transactions`, every operation is a transaction on lists. With `sole`, every operation is
-        that workload's, and `mix` has their weights by name. For `numbers_from` see `Keyspace`."""
+        """Builds the mix for one process.
+
+        With `transactions`, every operation is a transaction on lists. With `sole`, every operation belongs
+        to that workload, and `mix` has the operations' weights by name. For `numbers_from` see `Keyspace`.
+        """
         self._random = random.Random(seed * 1_000_003 + worker)
         keyspace = Keyspace(
             keys.count,
@@ -62,12 +66,14 @@ class Mixture:
         weights: Mapping[str, int] = msgspec.structs.asdict(mix) if isinstance(mix, Mix) else mix
         self._workloads: dict[str, Workload] = {name: make(keyspace) for name, make in WORKLOADS.items()}
         # What has no weight is never drawn, so a workload at the table's end leaves old seeds as they were.
-        self._changes = {f: each for each in self._workloads.values() for f in each.changes}
+        self._changes: dict[str, Workload] = {}
+        for workload in self._workloads.values():
+            self._changes |= dict.fromkeys(workload.changes, workload)
         kinds = tuple(weights) if sole else (READ, *self._changes)
         self._choose = chooser(self._random, kinds, list(accumulate(weights[f] for f in kinds)))
-        shares = {
-            name: sum(weights.get(f, 0) for f in each.changes) for name, each in self._workloads.items()
-        }
+        shares: dict[str, int] = {}
+        for name, workload in self._workloads.items():
+            shares[name] = sum(weights.get(f, 0) for f in workload.changes)
         self._mixed = [self._workloads[name] for name, share in shares.items() if share]
         self._shares = [share for share in shares.values() if share]
         if not self._mixed:
@@ -76,7 +82,7 @@ class Mixture:
         self._on_lists = ListTransactions(keyspace, transactions, self._random) if transactions else None
         self._sole: SoleWorkload | None = sole(keyspace, self._random) if sole else self._on_lists
         self.ever_new = keys.distribution == "sequential" or transactions is not None
-        """Whether most keys may never have come to be by the end: then `last` would read them in vain."""
+        """Whether most keys may never be created. `final_reads` would then read them in vain."""
 
     @property
     def saw_long_fork(self) -> bool:
@@ -91,11 +97,14 @@ class Mixture:
         return workload.draw(f, number)
 
     def last(self) -> list[Invocation]:
-        """The final read of all that was mixed."""
-        return [read for workload in self._mixed for read in workload.last()]
+        """Returns the final reads of all workloads in the mix."""
+        reads: list[Invocation] = []
+        for workload in self._mixed:
+            reads += workload.last()
+        return reads
 
     def last_of(self, history: Iterable[Event]) -> list[Invocation]:
-        """The final read of just those keys that a history may have changed, in their order."""
+        """Returns the final reads of only those keys that a history may have changed, sorted by key."""
         changed = {
             event.key: (self._sole or self._changes[event.f]).type
             for event in history

@@ -22,13 +22,13 @@ def times_at(shape: Shape | None, at_ms: float) -> float:
     if shape.waves is not None:
         height = (1 - cos(2 * pi * at_ms / shape.waves.every_ms)) / 2
         return 1 + (shape.waves.times - 1) * height
-    times = 1.0
+    multiplier = 1.0
     for stage in shape.steps:
-        times = stage.times
+        multiplier = stage.times
         if stage.duration_ms is None or at_ms < stage.duration_ms:
             break
         at_ms -= stage.duration_ms
-    return times
+    return multiplier
 
 
 def why_ended(stop: Stop | None, at_ms: float, operations: int, pace: LoadPace | None) -> str:
@@ -55,12 +55,15 @@ def problem_of(shape: Shape | None, stop: Stop | None) -> str | None:
         kinds = [shape.steps, shape.spikes, shape.waves]
         if sum(map(bool, kinds)) != 1:
             return "shape: write one of steps, spikes and waves"
-        parts = [*shape.steps, *(each for each in (shape.spikes, shape.waves) if each is not None)]
-        if any(part.times <= 0 for part in parts):
+        elements = [
+            *shape.steps,
+            *(pattern for pattern in (shape.spikes, shape.waves) if pattern is not None),
+        ]
+        if any(element.times <= 0 for element in elements):
             return "shape: times must be above 0"
         if any(stage.duration_ms is None for stage in shape.steps[:-1]):
             return "shape: only the last step may go on for ever; give the others a durationMs"
-        if any(each is not None and each.every_ms < 1 for each in (shape.spikes, shape.waves)):
+        if any(pattern is not None and pattern.every_ms < 1 for pattern in (shape.spikes, shape.waves)):
             return "shape: everyMs must be at least 1"
     if stop is not None and stop == Stop():
         return "stop: write at least one of afterMs, operations, errorRate, p99Ms and longFork"

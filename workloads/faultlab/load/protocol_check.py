@@ -1,7 +1,7 @@
 """Checks that the members speak the configured protocol.
 
-Most servers close a connection unanswered where they are spoken to in another protocol, and so does one that
-is just ending. So a member that answers wrongly ends the load at once, and one that hangs up gets a moment.
+Most servers close a connection without a reply if it speaks another protocol, but so does a server that is
+shutting down. So a member that replies wrongly ends the load at once, and one that hangs up gets some time.
 Once a member has accepted a client, its protocol counts as verified, and later failures belong to the run.
 """
 
@@ -12,7 +12,7 @@ from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects.contract import Connect, Connected, Misconfigured, NotSent, Unanswered
 
 SILENT_NS: Final = 3_000_000_000
-"""For how long a member may hang up on everybody from the load's start."""
+"""How long a member may hang up on every client from the load's start."""
 
 
 class ProtocolCheck:

@@ -1,7 +1,7 @@
 """Records the history as it happens, and keeps the last second's statistics.
 
-One recorder a process. Process numbers follow Jepsen: a client whose operation ended in `info`
-goes on under a new number, because nobody knows whether the old one is still at it.
+Each process has one recorder. Process numbers follow Jepsen: a client whose operation ended in `info`
+continues under a new number, because the old operation may still be in progress.
 """
 
 import heapq
@@ -54,16 +54,17 @@ class Completion(msgspec.Struct, gc=False):
     latency_ms: float
     member: str
     answered: bool
-    """Whether the system did its work: a cas that lost its race was decided, though it is a `fail`."""
+    """Whether the system did its work. That is true of a cas that lost its race, although it is a `fail`."""
     waits_by_design: bool = False
-    """As a long poll does, whose latency says nothing about the service's health."""
+    """Whether the request is meant to wait, like a long poll, so that its latency says nothing about health.
+    """
 
 
 class Recorder:
-    """The history of one worker process, in a file of its own.
+    """Records the history of one worker process in a file of its own, and keeps its statistics.
 
-    `clock` returns nanoseconds (CLOCK_MONOTONIC, which all processes of one kernel share);
-    `start_ns` is where the history's time is 0.
+    `clock` returns nanoseconds (CLOCK_MONOTONIC, which all processes of one kernel share). `start_ns` is the
+    history's time zero.
     """
 
     def __init__(self, path: Path | None, *, worker: int, start_ns: int, clock: Callable[[], int]) -> None:
@@ -73,7 +74,7 @@ class Recorder:
         self._first_process = worker * PROCESSES_PER_WORKER
         self._processes = 0
         self.open = 0
-        """Operations invoked and not completed."""
+        """The number of operations that are invoked and not completed."""
         self.totals = {"ok": 0, "fail": 0, "info": 0}
         self.busy = 0
         """The number of failures caused by overload."""
@@ -92,7 +93,7 @@ class Recorder:
         self._writes_offered: deque[int] = deque()
 
     def new_process(self) -> int:
-        """A number that no client of this run has had."""
+        """Returns a process number that no client of this run has had."""
         self._processes += 1
         return self._first_process + self._processes - 1
 
@@ -198,7 +199,9 @@ class Recorder:
         seconds = (now_ns - from_ns) / 1e9
         done = self._completed_since(from_ns)
         latencies = sorted(
-            each.latency_ms for each in done if each.outcome == "ok" and not each.waits_by_design
+            completion.latency_ms
+            for completion in done
+            if completion.outcome == "ok" and not completion.waits_by_design
         )
         return LoadPace(
             seconds,
@@ -218,7 +221,7 @@ class Recorder:
         self._forget(now_ns)
         completions = self._completed_since(now_ns - WINDOW_NS)
         outcomes = [completion.outcome for completion in completions]
-        latencies = sorted(c.latency_ms for c in completions if c.outcome == "ok")
+        latencies = sorted(completion.latency_ms for completion in completions if completion.outcome == "ok")
         return LoadWindow(
             operations_per_second=float(len(outcomes)),
             writes_offered_per_second=float(len(self._writes_offered)),
@@ -243,12 +246,12 @@ class Recorder:
             self._file = None
 
     def _completed_since(self, from_ns: int) -> list[Completion]:
-        found = []
+        completions: list[Completion] = []
         for completion in reversed(self._completions):
             if completion.at_ns < from_ns:
                 break
-            found.append(completion)
-        return found
+            completions.append(completion)
+        return completions
 
     def _forget(self, now_ns: int) -> None:
         while self._completions and self._completions[0].at_ns < now_ns - PACE_NS:
@@ -258,15 +261,15 @@ class Recorder:
 
 
 def merge_windows(windows: list[LoadWindow]) -> LoadWindow:
-    """The windows of several workers as one: counts add up, of percentiles the worst is kept."""
-    p50s = [w.p50_ms for w in windows if w.p50_ms is not None]
-    p99s = [w.p99_ms for w in windows if w.p99_ms is not None]
+    """Merges the windows of several workers: counts are added, and the worst of each percentile is kept."""
+    p50s = [window.p50_ms for window in windows if window.p50_ms is not None]
+    p99s = [window.p99_ms for window in windows if window.p99_ms is not None]
     return LoadWindow(
-        operations_per_second=sum(w.operations_per_second for w in windows),
-        writes_offered_per_second=sum(w.writes_offered_per_second for w in windows),
-        ok=sum(w.ok for w in windows),
-        fail=sum(w.fail for w in windows),
-        info=sum(w.info for w in windows),
+        operations_per_second=sum(window.operations_per_second for window in windows),
+        writes_offered_per_second=sum(window.writes_offered_per_second for window in windows),
+        ok=sum(window.ok for window in windows),
+        fail=sum(window.fail for window in windows),
+        info=sum(window.info for window in windows),
         p50_ms=max(p50s, default=None),
         p99_ms=max(p99s, default=None),
     )
@@ -287,32 +290,37 @@ def merge_paces(paces: list[LoadPace | None]) -> LoadPace | None:
 
 
 def history_path(data_dir: str, worker: int) -> Path:
-    """Where a worker writes its part of the history."""
+    """Returns the file to which a worker writes its share of the history."""
     return Path(data_dir) / f"history-{worker}.ndjson"
 
 
 def late_path(data_dir: str, worker: int) -> Path:
-    """Where a worker writes the events that became known too late for their place in its part."""
+    """Returns the file for a worker's events that became known too late to be written in order."""
     return Path(data_dir) / f"late-{worker}.ndjson"
 
 
 def merged_history(config: LoadConfig, changes: Sequence[Event]) -> Iterator[bytes]:
-    """The history so far as NDJSON, in the order of time. `changes` are what changed the load."""
+    """Yields the history so far as NDJSON, in the order of time. `changes` are the changes to the load."""
     workers = range(config.workers)
-    parts = [history_path(config.data_dir, worker) for worker in workers]
-    late_parts = [late_path(config.data_dir, worker) for worker in workers]
-    late = sorted((event for part in late_parts if part.exists() for event in _whole_events(part)), key=_TIME)
-    if len(parts) == 1 and not changes and not late:
-        yield from _chunks(parts[0])
+    paths = [history_path(config.data_dir, worker) for worker in workers]
+    late: list[Event] = []
+    for worker in workers:
+        if (late_file := late_path(config.data_dir, worker)).exists():
+            late += _whole_events(late_file)
+    late.sort(key=_TIME)
+    if len(paths) == 1 and not changes and not late:
+        yield from _chunks(paths[0])
         return
-    streams: list[Iterable[Event]] = [_whole_events(part) for part in parts if part.exists()]
+    streams: list[Iterable[Event]] = [_whole_events(path) for path in paths if path.exists()]
     events = heapq.merge(*streams, late, changes, key=_TIME)
     while lines := b"".join(encode_event(event) + b"\n" for event in islice(events, LINES_AT_ONCE)):
         yield lines
 
 
 def _whole_events(path: Path) -> Iterator[Event]:
-    """Skips a torn last line: its worker was killed in that write, or is still in it."""
+    """Yields a file's events, without a torn last line: its worker was killed in that write, or is still in
+    it.
+    """
     decoder = msgspec.json.Decoder(Event)
     with path.open("rb") as stream:
         yield from map(decoder.decode, takewhile(lambda line: line.endswith(b"\n"), stream))

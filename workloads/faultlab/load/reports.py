@@ -25,7 +25,7 @@ class WorkerReport(msgspec.Struct):
     pace: LoadPace | None = None
     busy: int = 0
     problem: str = ""
-    """Why its phase is `failed`."""
+    """Why the worker's phase is `failed`."""
     ticks: list[Tick] = []
     """The ticks completed since the last report."""
     errors: list[ErrorTotal] = []
@@ -37,9 +37,9 @@ class WorkerReport(msgspec.Struct):
     addresses: dict[str, str | None] = {}
     """See `LoadStatus.addresses`."""
     users: UsersReport | None = None
-    """For a load on a service."""
+    """The report on the Locust users. Only a load on a service has one."""
     stalls: list[LoadChange] = []
-    """For a load on a service: when this process stood still."""
+    """The times when this process was stalled. Only a load on a service reports them."""
     saw_long_fork: bool = False
     leaders: dict[str, str | None] | None = None
     past_start_up: int = 0
@@ -51,7 +51,7 @@ class WorkerReport(msgspec.Struct):
 
 
 def report_of(worker: BaseWorker) -> WorkerReport:
-    """Builds a current report, without ticks and errors, which only the Faults tab wants."""
+    """Builds a current report, without ticks and errors, which only the Faults tab needs."""
     recorder = worker.recorder
     return WorkerReport(
         worker.phase,

@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+from itertools import chain
 from typing import Any
 
 import gevent
@@ -23,7 +24,7 @@ def _has_token() -> bool:
 
 
 def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
-    """Does nothing in a process without a page."""
+    """Adds the Faults tab and the lab's routes to Locust's page. Does nothing in a process without a page."""
     if environment.web_ui is None:
         return
     FaultsTab(coordinator, environment.web_ui)
@@ -40,7 +41,7 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
 
     @app.after_request
     def escape_formulas(response: Response) -> Response:
-        """For the tables under Download Data. A file that the user's own route streams is left alone."""
+        """Escapes spreadsheet formulas in the tables under Download Data. A streamed file is left alone."""
         if response.mimetype == "text/csv" and not response.is_streamed:
             response.set_data(without_formulas(response.get_data()))
         return response
@@ -57,14 +58,14 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
     @app.post("/faultlab/offer")
     def offer() -> Response:
         try:
-            wanted = msgspec.json.decode(request.get_data(), type=LoadOffer)
-            problem = coordinator.problem(wanted)
+            new_offer = msgspec.json.decode(request.get_data(), type=LoadOffer)
+            problem = coordinator.problem(new_offer)
         except msgspec.DecodeError as error:
             problem = f"not a LoadOffer: {error}"
         if problem:
             return Response(f"{problem}\n", status=400)
-        taken = coordinator.offer(wanted)
-        return Response("{}" if taken else "the load ends\n", status=202 if taken else 409)
+        is_accepted = coordinator.offer(new_offer)
+        return Response("{}" if is_accepted else "the load ends\n", status=202 if is_accepted else 409)
 
     @app.post("/faultlab/addresses")
     def addresses() -> Response:
@@ -74,7 +75,9 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
             current = msgspec.json.decode(request.get_data(), type=dict[str, str | None])
         except msgspec.DecodeError as error:
             return Response(f"not addresses by member: {error}\n", status=400)
-        if wrong := [each for each in current.values() if each is not None and not is_address(each)]:
+        if wrong := [
+            address for address in current.values() if address is not None and not is_address(address)
+        ]:
             return Response(f"not an IP address: {wrong[0]!r}\n", status=400)
         coordinator.relocate(current)
         return Response("{}", status=202, mimetype="application/json")
@@ -83,7 +86,7 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
     def responses() -> Response:
         if not _has_token():
             return Response("only the operator may read response bodies\n", status=403)
-        samples = merge_samples(sample for report in coordinator.reports() for sample in report.responses)
+        samples = merge_samples(chain.from_iterable(report.responses for report in coordinator.reports()))
         return Response(msgspec.json.encode(samples), mimetype="application/json")
 
     @app.get("/faultlab/history")

@@ -1,8 +1,9 @@
 """Schedules the start of operations.
 
-At a constant rate arrivals follow a schedule that replies do not slow (an open system), and each is handed to
-the next user that is free: a user stuck behind a cut takes nobody else's turn away. Latency counts from the
-scheduled time, so a stall is not hidden by the operations that it kept from starting (coordinated omission).
+At a constant rate, arrivals follow a schedule that replies do not slow down (an open system). Each arrival
+goes to the next user that is free, so a user that is stuck behind a partition delays no other operation.
+Latency counts from the scheduled time, so a stall is not hidden by the operations that it kept from starting
+(coordinated omission).
 """
 
 from collections import deque
@@ -15,10 +16,10 @@ MISSED_AFTER_NS = 1_000_000_000
 
 
 class Schedule:
-    """Hands out intended start times in nanoseconds on the clock that the caller uses throughout.
+    """Hands out intended start times, in nanoseconds on the caller's clock.
 
-    The schedule begins when the first operation is asked for, not when the process started, and anew when
-    another rate is wanted.
+    The schedule begins with the first call of `take`, not when the process started, and again after
+    `reset_rate`.
     """
 
     def __init__(self, arrival: Arrival, *, workers: int) -> None:
@@ -27,16 +28,16 @@ class Schedule:
         self._start_ns: int | None = None
         self._next = 0
         self._overdue: deque[int] = deque()
-        """Arrivals of before the last `steer` that nobody was free to start yet."""
+        """The arrivals from before the last `adjust_rate` that no user was free to start yet."""
         self.missed = 0
-        """Arrivals given up."""
+        """The number of arrivals that were given up."""
         self.edition = 0
-        """Counts the changes of the rate: a time that was taken before one is invalid."""
+        """The number of rate changes so far. A time that was taken before a change is invalid."""
 
     def follow(self, rate: float | None, now_ns: int) -> None:
-        """Sets the arrivals per second over all workers; None selects a closed loop.
+        """Restarts the schedule with these arrivals per second over all workers; None selects a closed loop.
 
-        What is overdue is given up, since it was due at a rate that is not wanted any more.
+        Overdue arrivals are given up, since they were due at a rate that no longer applies.
         """
         interval_ns = self._interval(rate)
         if interval_ns == self._interval_ns:
@@ -49,10 +50,10 @@ class Schedule:
         self.edition += 1
 
     def steer(self, rate: float, now_ns: int) -> None:
-        """Goes over to another constant rate without a break.
+        """Changes to another constant rate without a break.
 
-        What is overdue stays due, and of the wait for the next arrival the same part is left: however often
-        the rate changes, as many arrivals come as it adds up to.
+        Overdue arrivals stay due, and the same fraction of the wait for the next arrival is left. So however
+        often the rate changes, the number of arrivals is its integral.
         """
         before_ns, interval_ns = self._interval_ns, self._interval(rate)
         if interval_ns == before_ns or interval_ns is None:
@@ -69,7 +70,9 @@ class Schedule:
         self.edition += 1
 
     def take(self, now_ns: int) -> int | None:
-        """The intended time of the caller's next operation; None: now, at the caller's own pace."""
+        """Returns the intended time of the caller's next operation; None in a closed loop, where it starts at
+        once.
+        """
         if self._interval_ns is None:
             return None
         while self._overdue:

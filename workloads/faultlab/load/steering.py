@@ -14,7 +14,7 @@ POLL_S: Final = 0.25
 
 
 class Steered(Protocol):
-    """The load as a whole."""
+    """What `Steering` needs of the whole load; `Coordinator` explains each member."""
 
     begun_ns: int | None
 
@@ -36,7 +36,10 @@ class Steering:
         self._config = config
 
     def run(self) -> None:
-        """While the load is stopped on Locust's page time goes on, and nothing is changed."""
+        """Applies the shape until the load ends.
+
+        While the load is stopped on Locust's page, time goes on but nothing changes.
+        """
         load, config = self._load, self._config
         while load.phase not in ("finishing", "finished", "failed"):
             gevent.sleep(POLL_S)
@@ -48,16 +51,16 @@ class Steering:
                 continue
             at_ms = (time.monotonic_ns() - begun_ns) / 1e6
             done = sum(sum(report.totals.values()) for report in reports)
-            why = why_ended(config.stop, at_ms, done, merge_paces([report.pace for report in reports]))
+            reason = why_ended(config.stop, at_ms, done, merge_paces([report.pace for report in reports]))
             if config.stop and config.stop.long_fork and any(report.saw_long_fork for report in reports):
-                why = "as it had seen a long fork"
-            if why:
-                load.end(why)
+                reason = "as it had seen a long fork"
+            if reason:
+                load.end(reason)
                 return
             load.multiply(times_at(config.shape, at_ms))
 
     def _begun_ns(self, reports: list[WorkerReport]) -> int | None:
-        """Since when shape and conditions count; None before that."""
+        """Returns the time from which the shape and the stop conditions count; None before that."""
         if self._config.held_back:
             return self._load.begun_ns
         firsts = [report.first_completion_ns for report in reports]

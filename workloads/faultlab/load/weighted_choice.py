@@ -11,7 +11,7 @@ T = TypeVar("T")
 def chooser(
     generator: random.Random, population: Sequence[T], cum_weights: Sequence[float]
 ) -> Callable[[], T]:
-    """Each call is `generator.choices(population, cum_weights=cum_weights)[0]`, for the same seed too."""
+    """Returns a function that draws like `generator.choices(population, cum_weights=cum_weights)[0]`."""
     draw, total, last = generator.random, cum_weights[-1] + 0.0, len(population) - 1
 
     def choose() -> T:

@@ -61,9 +61,10 @@ class BaseWorker(ABC):
         self.setup_ended_ns: int | None = None
         """When a user first began a task or a request. Only a load on a service sets it."""
         self.drained = False
-        """No operation of this process is open, and none will begin but the final read."""
+        """Whether no operation of this process is open, and none will begin except the final read."""
         self.unread = 0
-        """Keys that the final read could not read in its time; known once the phase is finished."""
+        """The number of keys that the final read could not read in time; known once the phase is `finished`.
+        """
 
     @abstractmethod
     def drain(self) -> None:
@@ -79,9 +80,9 @@ class BaseWorker(ABC):
 
     def follow(self, rate: float | None) -> None:
         """Sets the total rate of all workers, in operations per second; None for a closed loop."""
-        now_ns, edition = self._clock(), self._schedule.edition
+        now_ns, generation = self._clock(), self._schedule.edition
         self._schedule.follow(rate, now_ns)
-        if self._schedule.edition != edition:
+        if self._schedule.edition != generation:
             self._changed_ns = now_ns
 
     def steer(self, rate: float) -> None:
@@ -118,12 +119,12 @@ class BaseWorker(ABC):
 
     def _wait_for_turn(self) -> int | None:
         """Waits for the next arrival and returns its scheduled time; a rate change reschedules it."""
-        edition, intended_ns = self._schedule.edition, self._schedule.take(self._clock())
+        generation, intended_ns = self._schedule.edition, self._schedule.take(self._clock())
         while intended_ns is not None:
             left_s = max(intended_ns - self._clock(), 0) / 1e9
             self._sleep(min(left_s, LONGEST_SLEEP_S))
-            if edition != self._schedule.edition and intended_ns > self._clock():
-                edition, intended_ns = self._schedule.edition, self._schedule.take(self._clock())
+            if generation != self._schedule.edition and intended_ns > self._clock():
+                generation, intended_ns = self._schedule.edition, self._schedule.take(self._clock())
             elif left_s <= LONGEST_SLEEP_S:
                 break
         return intended_ns
@@ -145,9 +146,11 @@ class Worker(BaseWorker):
         together: Together = one_by_one,
         dialect: Dialect | None = None,
     ) -> None:
-        """`clock` counts the time of `sleep`, in nanoseconds; `connect` overrides the dialect's connector;
-        `together` runs the readers of the final read. `dialect` is for one that is not in the table.
-        Raises OSError where the login cannot be read."""
+        """Creates the worker. Raises OSError if the login cannot be read.
+
+        `clock` measures the time of `sleep`, in nanoseconds. `connect` overrides the driver's connector,
+        `together` runs the readers of the final read, and `driver` is for a driver that is not in the table.
+        """
         path = history_path(config.data_dir, number) if config.record else None
         recorder = Recorder(path, worker=number, start_ns=start_ns, clock=clock)
         super().__init__(config, recorder, workers=workers, sleep=sleep, clock=clock)
@@ -173,7 +176,7 @@ class Worker(BaseWorker):
         self._finishing = False
 
     def new_client(self) -> Client:
-        """A client for the next user. Members are dealt out in turn, across workers too."""
+        """Returns a client for the next user. Home members are assigned round-robin, across workers too."""
         client = self._client(
             self._home_of(len(self._clients)), roam=self._config.roam, fixed_map=self._config.fixed_map
         )
@@ -186,18 +189,22 @@ class Worker(BaseWorker):
         return self._mixture.saw_long_fork
 
     def retire(self, client: Client) -> None:
-        """Removes the client of a stopped user. The last client takes its place, so that members keep their
-        shares."""
+        """Removes the client of a stopped user.
+
+        The last client takes over its home, so that members keep their shares.
+        """
         client.close()
-        place = self._clients.index(client)
+        index = self._clients.index(client)
         last = self._clients.pop()
         if last is not client:
-            self._clients[place] = last
-            last.set_home(self._home_of(place))
+            self._clients[index] = last
+            last.set_home(self._home_of(index))
         self._changed_ns = self._clock()
 
     def run_one(self, client: Client) -> tuple[Invocation, OperationResult] | None:
-        """Waits for the client's next turn and performs one operation; None once the run is ending."""
+        """Waits for the next arrival, and returns the operation that it performed with its result; None once
+        the run is ending.
+        """
         intended_ns = self._wait_for_turn()
         if self.phase not in ("starting", "running"):
             return None
@@ -216,7 +223,7 @@ class Worker(BaseWorker):
         self.drained = True
 
     def finish(self) -> None:
-        """Reads every key if that is this worker's part, and closes the history.
+        """Reads every key if this is worker 0, and closes the history.
 
         To be called once every worker has drained, or a write still open would not be read again.
         """
@@ -235,9 +242,9 @@ class Worker(BaseWorker):
     def _client(
         self, member: PeerAddress, *, roam: bool = False, fixed_map: bool = False, timeout_s: float = 0.0
     ) -> Client:
-        config, dialect = self._config, self._dialect
-        again = config.retries and not fixed_map and (dialect.sessions or dialect.sent_again)
-        guide = dialect.guide(config, self._connect) if dialect.guide else None
+        config, driver = self._config, self._dialect
+        may_retry = config.retries and not fixed_map and (driver.sessions or driver.sent_again)
+        guide = driver.guide(config, self._connect) if driver.guide else None
         route = guide.owner if isinstance(guide, Router) else None
         return Client(
             member,
@@ -245,9 +252,9 @@ class Worker(BaseWorker):
             self._mixture,
             timeout_s=timeout_s or self._timeout_s,
             members=config.members,
-            retry_limit_s=config.retry_limit_ms / 1000 if again else 0.0,
-            sessions=config.sessions and dialect.sessions,
-            sent_again=dialect.sent_again,
+            retry_limit_s=config.retry_limit_ms / 1000 if may_retry else 0.0,
+            sessions=config.sessions and driver.sessions,
+            sent_again=driver.sent_again,
             guide=guide,
             roam=roam,
             route=FixedMap(config, self._connect).owner if fixed_map else route,
@@ -257,10 +264,10 @@ class Worker(BaseWorker):
         )
 
     def _events_so_far(self) -> Iterator[Event]:
-        """The histories of all workers, one after another."""
+        """Yields the events of all workers' histories, one worker after another."""
         config = self._config
-        parts = (history_path(config.data_dir, worker) for worker in range(config.workers))
-        return chain.from_iterable(read_events(part) for part in parts if part.exists())
+        paths = (history_path(config.data_dir, worker) for worker in range(config.workers))
+        return chain.from_iterable(read_events(path) for path in paths if path.exists())
 
     def _final_read(self) -> None:
         transactions = self._config.transactions
@@ -273,12 +280,12 @@ class Worker(BaseWorker):
         reads = mixture.last_of(self._events_so_far()) if mixture.ever_new else mixture.last()
         if config.quiet_ms:
             self._sleep(config.quiet_ms / 1000)
-        last = FinalRead(
+        final_read = FinalRead(
             reads,
             lambda: [self._client(member) for member in config.members],
             every_member=config.read_every_member,
             sleep=self._sleep,
             clock=self._clock,
         )
-        last.run(self._together)
-        self.unread = last.unread
+        final_read.run(self._together)
+        self.unread = final_read.unread

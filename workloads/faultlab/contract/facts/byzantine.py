@@ -40,4 +40,4 @@ class ProvenLie(Facts, frozen=True):
     liar: str
     lie: str
     statements: tuple[str, ...] = ()
-    """For display, such as `PREPARE(view 0, 'a')`."""
+    """The two statements for display, such as `PREPARE(view 0, 'a')`."""

@@ -14,7 +14,7 @@ class Campaign(Facts, frozen=True):
 
 
 class ShardElection(Facts, frozen=True):
-    """In a system with a leader for each shard: the shard that the member now leads."""
+    """A member now leads a shard, in a system that has a leader for each shard."""
 
     EVENTS = ("LeaderElected", "ShardTakenOver")
     shard: str

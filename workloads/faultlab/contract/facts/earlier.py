@@ -20,7 +20,9 @@ _Event = TypeVar("_Event", MemberEvent, RunEvent)
 
 
 def with_earlier_facts(event: _Event) -> _Event:
-    """Returns the event with facts: its own if it has any, else those that its text gives, if it does."""
+    """Returns the event with facts: its own if it has any, and otherwise those that can be parsed from its
+    text.
+    """
     if event.facts is not None:
         return event
     try:
@@ -54,10 +56,10 @@ def _decision(value: str, message: str) -> byzantine.Decision:
 
 
 def _proven_lie(detail: str, message: str) -> byzantine.ProvenLie:
-    """The message ends in `: it signed KIND(view 0, 'a', by LIAR) and KIND(view 0, 'b', by LIAR)`."""
+    """Parses a message ending in `: it signed KIND(view 0, 'a', by LIAR) and KIND(view 0, 'b', by LIAR)`."""
     liar, lie = detail.split(" ")
     *signed, _ = message.partition(": it signed ")[2].split(f", by {liar})")
-    return byzantine.ProvenLie(liar, lie, tuple(f"{each.removeprefix(' and ')})" for each in signed))
+    return byzantine.ProvenLie(liar, lie, tuple(f"{text.removeprefix(' and ')})" for text in signed))
 
 
 def _two_holders(detail: str) -> locks.TwoHolders:
@@ -88,7 +90,7 @@ def _group_led(detail: str) -> sharding.GroupLed:
 
 
 def _notice(event_type: str, detail: str | None, message: str) -> sharding.Notice:
-    """The message is `NODE decides: ...`, `NODE says that ...` or `NODE begins ...`."""
+    """Parses a message of the form `NODE decides: ...`, `NODE says that ...` or `NODE begins ...`."""
     description = message.partition(" ")[2].removeprefix("decides: ").removeprefix("says that ")
     shard = re.search(r"\bshard (\d+)\b", description)
     node = re.search(r"(?<![\w-])[a-z][\w-]*-\d+(?![\w-])", description)

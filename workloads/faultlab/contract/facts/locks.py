@@ -1,12 +1,15 @@
-"""The facts of the events of a LockComparison's guard. Holds are named as in `faultlab.contract.locks`."""
+"""The facts of the events of a LockComparison's guard. Tenures are named as in `faultlab.contract.locks`."""
 
 from faultlab.contract.facts import Facts
 from faultlab.contract.locks import EVIDENCE, OVERLAP, OVERLAP_ENDED, STALE_WRITE
 
 
 class TwoHolders(Facts, frozen=True):
-    """`Overlap`: a hold entered while another was inside with a valid lease. `OverlapEnded`: one of the two
-    has left, or its lease has run out."""
+    """Two clients hold one lock at the same time, or no longer do.
+
+    `Overlap`: a holder entered while another was inside with a valid lease. `OverlapEnded`: one of the two
+    has left, or its lease has run out.
+    """
 
     EVENTS = (OVERLAP, OVERLAP_ENDED)
     lock: str
@@ -15,13 +18,13 @@ class TwoHolders(Facts, frozen=True):
 
 
 class LateWrite(Facts, frozen=True):
-    """A write arrived after a later hold had entered."""
+    """A write arrived after a later holder had entered."""
 
     EVENTS = (STALE_WRITE,)
     lock: str
     writer: str
     latest: str
-    """The hold that entered last."""
+    """The tenure that entered last."""
     accepted: bool
     """Whether the register that checks fencing tokens took the write."""
     token: int | None = None

@@ -34,15 +34,17 @@ class LoadPicture(Facts, frozen=True):
     nodes: dict[str, float]
     shards: dict[str, float]
     led: dict[str, str]
-    """By shard: the node that leads it."""
+    """The node that leads each shard."""
 
 
 class Notice(Facts, frozen=True, kw_only=True):
-    """What moves, hot spots and cures have in common; a story and a heat map need no more."""
+    """What the events of moves, hot spots and mitigations have in common; a story and a heat map need no
+    more.
+    """
 
     EVENTS: ClassVar[tuple[str, ...]] = (*_MOVES, *_HOT_SPOTS, *_CURES)
     description: str = ""
-    """For display: what happened and why, without the node that reports it."""
+    """What happened and why, for display, without the node that reports it."""
     shard: int | None = None
     """The shard that it concerns, if it concerns one as a whole."""
     node: str | None = None
@@ -62,7 +64,7 @@ class HotSpotNotice(Notice, frozen=True):
 
     EVENTS = _HOT_SPOTS
     where: str
-    """For display: `demo-1`, `shard 3`, `key user:7`."""
+    """The hot spot, for display: `demo-1`, `shard 3`, `key user:7`."""
 
 
 class CureNotice(Notice, frozen=True):
@@ -70,7 +72,7 @@ class CureNotice(Notice, frozen=True):
 
     EVENTS = _CURES
     cure: str | None = None
-    """None if no allowed cure applies."""
+    """The mitigation; None if no allowed mitigation applies."""
 
 
 class Replacement(Facts, frozen=True):

@@ -36,7 +36,7 @@ class ResumedSagas(Facts, frozen=True):
 
     EVENTS = ("SagasResumed",)
     commands: dict[str, str]
-    """By order, the command that it sends again."""
+    """The command that the orchestrator sends again, by order."""
 
 
 class LateRow(Facts, frozen=True):
@@ -75,7 +75,7 @@ class Progress(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Work(Facts, frozen=True):
-    """What a member did since it last said so. Only the page's pictures read it."""
+    """What a member did since its last such event. Only the page's diagrams read it."""
 
     EVENTS = ("Worked",)
     steps: tuple[Progress, ...] = ()
@@ -84,7 +84,7 @@ class Work(Facts, frozen=True):
     published: dict[str, int] = msgspec.field(default_factory=dict)
     """The number of messages for each role's queue or log."""
     taken: int = 0
-    """The number of messages that it took from its own."""
+    """The number of messages that the member took from its own queue or log."""
     offset: int | None = None
     """The next offset that it reads, on a log."""
     keeps_up: bool = False

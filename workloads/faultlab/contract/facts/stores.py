@@ -20,7 +20,7 @@ class ConflictingWrite(NamedTuple):
     key: str
     type: str
     timestamp: int
-    """Unique, and the version that the write's client was told."""
+    """The write's unique timestamp, which its client got as the version."""
     site: str
     base: int
     """The timestamp of the value that its site showed before."""

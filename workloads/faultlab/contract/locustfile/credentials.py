@@ -26,7 +26,7 @@ _KEYS: Final = (
     rb"client-key-data:",
     rb"""(?:aws_secret_access_key|AWS_SECRET_ACCESS_KEY)["']? *[=:] *["']?[\w/+]{20}""",
 )
-"""These count in any file, also in a module."""
+"""The patterns of private keys. They count in any file, even in a module."""
 
 
 def _field(name: bytes, value: bytes = b"") -> bytes:
@@ -70,7 +70,11 @@ def holds_a_credential(name: str, content: bytes) -> bool:
         return True
     if name.endswith(".py"):
         return False
-    return any(all(re.search(pattern, text) for pattern in patterns) for patterns in _FORMATS.values())
+    return any(_matches_all(patterns, text) for patterns in _FORMATS.values())
+
+
+def _matches_all(patterns: tuple[bytes, ...], text: bytes) -> bool:
+    return all(re.search(pattern, text) for pattern in patterns)
 
 
 def holds_a_login(content: bytes) -> bool:
@@ -79,5 +83,5 @@ def holds_a_login(content: bytes) -> bool:
 
 
 def _ascii(content: bytes) -> bytes:
-    """Without its zero bytes and byte order mark, ASCII in UTF-16 or UTF-32 reads as plain ASCII."""
+    """Removes zero bytes and the byte order mark, so that ASCII in UTF-16 or UTF-32 reads as plain ASCII."""
     return content.replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xff\xfe")

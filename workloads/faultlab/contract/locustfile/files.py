@@ -15,10 +15,12 @@ import msgspec
 
 MOST_FILES: Final = 1000
 MOST_SENT_BYTES: Final = 768 * 1024
-"""As the manifest has them. The load's ConfigMap holds 1 MiB, and an object in etcd 1.5 MiB."""
+"""The limit on the files' size in the manifest.
+
+The load's ConfigMap holds 1 MiB, and an object in etcd 1.5 MiB.
+"""
 MOST_UNPACKED_BYTES: Final = 32 * 1024**2
 LONGEST_PATH: Final = 255
-"""Bytes."""
 LIMITS: Final = (
     f"{MOST_FILES:,} files, {MOST_SENT_BYTES // 1024} KiB packed and {MOST_UNPACKED_BYTES // 1024**2} MiB "
     "unpacked"
@@ -30,11 +32,11 @@ class BadFiles(ValueError):
 
 
 class Files(msgspec.Struct, frozen=True):
-    """Contents by path."""
+    """The contents of a load's files, by path."""
 
     text: dict[str, str] = {}
     packed: dict[str, str] = {}
-    """See `pack`."""
+    """The files that are compressed with `pack`."""
 
     def check(self) -> None:
         """Checks all that needs no unpacking. Raises BadFiles."""
@@ -76,12 +78,15 @@ def check_path(path: str) -> None:
 
 
 def sent_bytes(path: str, content: str) -> int:
-    """What a file adds to an object, whose managedFields repeat its path."""
+    """Returns how many bytes a file adds to a Kubernetes object, whose managedFields repeat its path."""
     return len(msgspec.json.encode([path, path, content]))
 
 
 def pack(content: bytes) -> str:
-    """As `gzip | base64` does. The same content gives the same text, so that runs can be compared."""
+    """Compresses content as `gzip | base64` does.
+
+    The same content gives the same text, so that runs can be compared.
+    """
     return base64.b64encode(gzip.compress(content, compresslevel=6, mtime=0)).decode()
 
 

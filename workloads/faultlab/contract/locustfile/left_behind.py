@@ -58,7 +58,10 @@ REASON_WORDS: Final = {
 
 
 class LeftBehind(msgspec.Struct, frozen=True, rename="camel"):
-    """All paths are relative to one folder on the user's machine, which has them all."""
+    """The files near a Locust file that were not sent.
+
+    All paths are relative to one folder on the user's machine.
+    """
 
     root: str = "."
     """The folder that became the root of the load's files."""
@@ -66,7 +69,7 @@ class LeftBehind(msgspec.Struct, frozen=True, rename="camel"):
     """Where the command ran, and so where the paths of `--include` start."""
     files: dict[str, Reason] = {}
     folders: dict[str, Reason] = {}
-    """Those whose files are not all listed."""
+    """The folders whose files are not all listed."""
     absolute: dict[str, str] = {}
     """The code's absolute paths and patterns that find something there, each with its relative path."""
 
@@ -101,11 +104,11 @@ class Miss(msgspec.Struct, frozen=True, rename="camel"):
     """The path or pattern as the user would type it, or the module's name."""
     file: str
     line: int
-    """The innermost place in the user's own code."""
+    """The innermost line in the user's own code."""
     first: str
     """The first of the files that it missed."""
     reason: Reason
-    """Why that one was not sent."""
+    """Why that first file was not sent."""
     count: int
     include: tuple[str, ...]
     """The values of `--include` that send them."""
@@ -124,11 +127,13 @@ def describe_miss(miss: Miss) -> str:
     else:
         missed = f"and {miss.first} was not sent (it {why})"
     options = " ".join(f"--include {shlex.quote(value)}" for value in miss.include)
-    cure = f"write a relative path, and add {options}" if miss.reason is Reason.ABSOLUTE else f"add {options}"
-    sentence = f"{what}, {missed}: {cure}, or use --exclude for what the load does not need"
+    advice = (
+        f"write a relative path, and add {options}" if miss.reason is Reason.ABSOLUTE else f"add {options}"
+    )
+    sentence = f"{what}, {missed}: {advice}, or use --exclude for what the load does not need"
     return "".join(letter if letter.isprintable() else " " for letter in sentence)
 
 
 def with_misses(problem: str, misses: Sequence[Miss]) -> str:
-    """Adds to the reason why a load has failed the first misses, which may be its cause."""
+    """Appends the first misses to the reason why a load has failed, since they may be its cause."""
     return "; ".join([problem, *map(describe_miss, misses[:_MOST_ADDED])])

@@ -16,10 +16,11 @@ from faultlab.masking import PLACEHOLDER, Masker, Syntax
 
 SYSTEM_SECRETS: Final = "FAULTLAB_SYSTEM_SECRETS"
 """A variable in `locustfile.env`: the secrets of the scenario's systems as a JSON list. The load masks them
-too, because an answer may repeat one."""
+too, because a response may repeat one."""
 ENDPOINTS: Final = "FAULTLAB_SECRET_ENDPOINTS"
-"""Another: the endpoints that the scenario's expectations name, unmasked, as a JSON list. The load records
-them under the names that the stored manifest has."""
+"""A variable in `locustfile.env`: the endpoints that the scenario's expectations name, unmasked, as a JSON
+list. The load records them under the names that the stored manifest has.
+"""
 LOCUST_SETTINGS: Final = frozenset(
     {"tags", "exclude-tags", "user-classes", "config-users", "equal-weights", "loglevel", "profile", "otel"}
 )
@@ -32,8 +33,11 @@ HOW_TO_SUPPLY: Final = (
 )
 _MOST_FIELDS_NAMED: Final = 200
 _MOST_FILES_NAMED: Final = 20
-_FILES: Final = tuple(
-    f"load.{own}.{files}." for own in ("locustfile", "client") for files in ("files", "packedFiles")
+_FILES: Final = (
+    "load.locustfile.files.",
+    "load.locustfile.packedFiles.",
+    "load.client.files.",
+    "load.client.packedFiles.",
 )
 
 _ARGUMENT: Final = re.compile(r"add_argument\((?:(?!add_argument\(|\)\r?\n).){0,2000}", re.S)
@@ -44,7 +48,9 @@ _ONE_WORD: Final = re.compile(r"\s*+\S{1,8192}+\s*+")
 _COMMENTS: Final = re.compile(r"\ufeff?(?:#.*+\n|\r?\n){0,100}")
 _HEADINGS: Final = re.compile(r"\ufeff?#? ?[\w-]++(?:[,;\t|][\w-]++){1,100}\r?")
 _PIECE: Final = re.compile(r".{1,262144}+[^\n]{0,262144}+", re.S)
-"""One search holds Python's global lock, and the operator has leases to renew in the meantime."""
+"""Splits a text into chunks: one search holds Python's global lock, and the operator has leases to renew
+meanwhile.
+"""
 
 
 def describe_placeholders(fields: Sequence[str]) -> str:
@@ -59,10 +65,12 @@ def describe_placeholders(fields: Sequence[str]) -> str:
         _listed(files, _MOST_FILES_NAMED, "of the load's files"),
     )
     named = ", ".join(filter(None, lists))
-    how = HOW_TO_SUPPLY
+    advice = HOW_TO_SUPPLY
     if any(field.startswith("load.client.") for field in fields):
-        how = how.replace("code, files and locust.conf", "code and files").replace("locustfile", "client")
-    return f"the manifest has {PLACEHOLDER} in place of a secret, in {named}. {how}"
+        advice = advice.replace("code, files and locust.conf", "code and files").replace(
+            "locustfile", "client"
+        )
+    return f"the manifest has {PLACEHOLDER} in place of a secret, in {named}. {advice}"
 
 
 def _listed(fields: Sequence[str], most: int, noun: str) -> str:
@@ -82,9 +90,9 @@ def variable_for(field: str) -> str | None:
 
 
 def secret_options(sources: Iterable[str]) -> set[str] | None:
-    """The options and variables that this Python code declares with `is_secret=True`.
+    """Returns the options and variables that this Python code declares with `is_secret=True`.
 
-    None if it computes such a name, which only running the code would reveal.
+    Returns None if the code computes such a name, which only running it would reveal.
     """
     names: set[str] = set()
     for source in sources:
@@ -103,7 +111,7 @@ def mask_source(masker: Masker, source: str) -> str:
     def without_default(call: re.Match[str]) -> str:
         if not any(map(masker.is_secret, _OPTION.findall(call[0]))):
             return call[0]
-        return _DEFAULT.sub(lambda found: found[1] + masker.hide(found[3]) + found[4], call[0], count=1)
+        return _DEFAULT.sub(lambda match: match[1] + masker.hide(match[3]) + match[4], call[0], count=1)
 
     in_file = masker.for_a_file()
     return _mask_literals(in_file, _in_pieces(in_file, _ARGUMENT.sub(without_default, source), "python"))
@@ -114,14 +122,14 @@ def _mask_literals(masker: Masker, source: str) -> str:
     spans = secret_literals(masker, body)
     if not spans:
         return source
-    code, parts, done = body.encode(), [source.removesuffix(body)], 0
+    code, parts, copied_until = body.encode(), [source.removesuffix(body)], 0
     for start, end in spans:
         literal = code[start:end].decode()
         # What is left beside a placeholder is no secret, as in "Bearer __MASKED__".
         if PLACEHOLDER not in literal and masker.accept(literal):
-            parts += [code[done:start].decode(), PLACEHOLDER]
-            done = end
-    return "".join(parts) + code[done:].decode()
+            parts += [code[copied_until:start].decode(), PLACEHOLDER]
+            copied_until = end
+    return "".join(parts) + code[copied_until:].decode()
 
 
 def mask_file(masker: Masker, path: str, content: bytes) -> bytes:
@@ -174,7 +182,7 @@ def _mask_columns(masker: Masker, table: str) -> str:
     rows = csv.reader(io.StringIO(table, newline=""), delimiter=delimiter)
     headings = next(rows, [])
     # In a table without headings, the first row may have a value such as `secret1`.
-    secret = [masker.is_secret(each) and not re.search(r"\d", each) for each in headings]
+    secret = [masker.is_secret(heading) and not re.search(r"\d", heading) for heading in headings]
     if not any(secret):
         return table
     masked = io.StringIO()
@@ -189,4 +197,4 @@ def _mask_row(masker: Masker, row: list[str], secret: list[bool]) -> Iterator[st
 
 
 def _in_pieces(masker: Masker, text: str, syntax: Syntax) -> str:
-    return "".join(masker.mask(piece[0], syntax) for piece in _PIECE.finditer(text))
+    return "".join(masker.mask(chunk[0], syntax) for chunk in _PIECE.finditer(text))

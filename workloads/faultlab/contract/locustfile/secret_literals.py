@@ -8,7 +8,10 @@ from typing import Final
 from faultlab.masking import Masker, Span, is_about_a_secret
 
 LONGEST_SOURCE: Final = 262_144
-"""Characters. Parsing holds Python's global lock, and the operator has leases to renew in the meantime."""
+"""The limit in characters.
+
+Parsing holds Python's global lock, and the operator has leases to renew meanwhile.
+"""
 _LOGINS: Final = frozenset({"BasicAuth", "DigestAuth", "HTTPBasicAuth", "HTTPDigestAuth", "HTTPProxyAuth"})
 """Classes that take a user and a password."""
 _WRAPPERS: Final = frozenset({"Field", "SecretBytes", "SecretStr", "cycle", "deque", "iter"})
@@ -16,20 +19,22 @@ _WRAPPERS: Final = frozenset({"Field", "SecretBytes", "SecretStr", "cycle", "deq
 
 
 def secret_literals(masker: Masker, source: str) -> list[Span]:
-    """Returns where these strings are in the source as UTF-8, without their quotes.
+    """Returns the spans of the secret strings in the source as UTF-8, without their quotes.
 
-    Finds none in code that is too long or does not parse.
+    It finds none in code that is too long or does not parse.
     """
     if len(source) > LONGEST_SOURCE:
         return []
     try:
         code = source.encode()
-        nodes = ast.walk(ast.parse(source))
-        literals = [each for node in nodes for value in _secrets(masker, node) for each in _strings(value)]
+        literals: list[ast.Constant] = []
+        for node in ast.walk(ast.parse(source)):
+            for value in _secrets(masker, node):
+                literals += _strings(value)
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         return []
     line_starts = [0, *accumulate(map(len, code.splitlines(keepends=True)))]
-    spans = set()
+    spans: set[Span] = set()
     for literal in literals:
         start = line_starts[literal.lineno - 1] + literal.col_offset
         end = line_starts[(literal.end_lineno or literal.lineno) - 1] + (literal.end_col_offset or 0)
@@ -71,7 +76,7 @@ def _strings(node: ast.expr) -> Iterator[ast.Constant]:
     elif isinstance(node, ast.IfExp):
         parts = [node.body, node.orelse]
     elif isinstance(node, ast.Call) and _name_of(node.func) in _WRAPPERS:
-        parts = [*node.args[:1], *(each.value for each in node.keywords if each.arg == "default")]
+        parts = [*node.args[:1], *(keyword.value for keyword in node.keywords if keyword.arg == "default")]
     for part in parts:
         yield from _strings(part)
 

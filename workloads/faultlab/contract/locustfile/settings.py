@@ -1,6 +1,6 @@
 """Locust's settings: how its configuration files are read, and which settings the lab keeps for itself.
 
-Locust's own parser cannot serve: importing it patches the process, and a command line on macOS has no Locust.
+Locust's own parser is unusable: importing it patches the process, and a command line on macOS has no Locust.
 """
 
 import json
@@ -36,7 +36,9 @@ LAB_SETTINGS: Final = frozenset({
     *LAB_VARIABLES.values(), "config", "help", "version", "list", "show-task-ratio", "show-task-ratio-json",
     "json", "json-file", "enable-rebalancing", "slave", "expect-slaves",
 })  # fmt: skip
-"""They decide where the load goes, how long it runs, in which processes, and where it reports."""
+"""The settings that the lab controls: where the load goes, how long it runs, in which processes, and where it
+reports.
+"""
 
 _INSTEAD: Final = {
     "host": "the load goes to the system's Service",
@@ -53,13 +55,13 @@ _LINE: Final = re.compile(
 
 
 class BadSettings(ValueError):
-    """The message names the file."""
+    """A configuration file of Locust cannot be read. The message names the file."""
 
 
 def read_settings(file_name: str, content: bytes) -> dict[str, str]:
-    """The settings of a locust.conf, or of a TOML file's [tool.locust]. Raises BadSettings.
+    """Returns the settings of a locust.conf, or of a TOML file's [tool.locust]. Raises BadSettings.
 
-    A list is text in brackets, as in locust.conf.
+    A list is returned as text in brackets, as in locust.conf.
     """
     if len(content) > LARGEST_CONFIG_BYTES:
         raise BadSettings(f"{file_name} is larger than {LARGEST_CONFIG_BYTES // 1024**2} MiB")
@@ -74,14 +76,14 @@ def read_settings(file_name: str, content: bytes) -> dict[str, str]:
 
 
 def _of_conf(file_name: str, text: str) -> dict[str, str]:
-    settings = {}
+    settings: dict[str, str] = {}
     for number, line in enumerate(map(str.strip, text.splitlines()), 1):
         if not line or line.startswith(("#", ";", "[", "---")):
             continue
-        found = _LINE.fullmatch(line)
-        if found is None:
+        match = _LINE.fullmatch(line)
+        if match is None:
             raise BadSettings(f"{file_name}, line {number}: write NAME = VALUE")
-        settings[found["name"]] = found["value"] or ("" if found["sign"] else "true")
+        settings[match["name"]] = match["value"] or ("" if match["sign"] else "true")
     return settings
 
 
@@ -103,8 +105,8 @@ def _of_toml(file_name: str, text: str) -> dict[str, str]:
 
 def describe_set_aside(names: Iterable[str]) -> str:
     """Says that these settings and variables have no effect, and what applies instead."""
-    parts = []
+    phrases: list[str] = []
     for name in names:
         instead = _INSTEAD.get(LAB_VARIABLES.get(name, name))
-        parts.append(f"{name} ({instead})" if instead else name)
-    return f"the lab controls these Locust settings and sets yours aside: {', '.join(parts)}"
+        phrases.append(f"{name} ({instead})" if instead else name)
+    return f"the lab controls these Locust settings and sets yours aside: {', '.join(phrases)}"

@@ -15,9 +15,9 @@ REQUIREMENTS_VARIABLE: Final = "FAULTLAB_REQUIREMENTS"
 """Asks a node whose pods reach no index to install packages beforehand; other nodes ignore it. It has JSON:
 the `requirements`, and pip's `variables` other than those from Secrets."""
 INSTALLED_VARIABLE: Final = "FAULTLAB_INSTALLED"
-"""Such a node's answer: the folder into which it has installed them."""
+"""The folder into which such a node has installed the packages."""
 NOT_INSTALLED_VARIABLE: Final = "FAULTLAB_NOT_INSTALLED"
-"""Or why it could not."""
+"""The reason why such a node could not install the packages."""
 
 
 def requirements_request(requirements: Sequence[str], index_url: str | None, env: Mapping[str, str]) -> str:

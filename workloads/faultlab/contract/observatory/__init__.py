@@ -7,7 +7,7 @@ milliseconds since 1970 (UTC). `id` of a system, load or fault is `KIND/NAMESPAC
 - `GET v1/lab/stream[?back=SECONDS]`: server-sent events, each with an `id:` and a `data:` that is one
   `Change`, told apart by `type`. The first is a `Lab`; with `back` (at most 3600) it is the lab as it was
   then, and all that has happened since follows at once. A browser's EventSource takes up a broken stream by
-  itself (`Last-Event-ID`). Where that is not possible any more, a `Lab` comes again and takes the place of
+  itself (`Last-Event-ID`). Where that is not possible any more, a `Lab` comes again and replaces
   everything.
 - `GET v1/runs/UID/replay`: `{"changes": [Change, ...]}` of a past run, in the order of `atMs`; the first is
   a `Lab`.
@@ -18,7 +18,7 @@ milliseconds since 1970 (UTC). `id` of a system, load or fault is `KIND/NAMESPAC
   JSON and the header `X-Faultlab-Token` does it, and answers `Done` (201). The token follows `#token=` in the
   link that `faultlab up` prints. 403 without it; 4xx come with a sentence as plain text.
 
-One rule makes the lab's state of any moment: `lab` replaces everything; `system`, `load`, `fault`,
+One rule gives the lab's state at any time: `lab` replaces everything; `system`, `load`, `fault`,
 `run`, `spread` and `holds` replace the one of the same `type` and `id`, whole; `gone` takes all away that has
 its `id`. `tick` and `mark` are no state but points on the time axis. What is None or empty is left out of the
 JSON, and so is what has its default.
@@ -59,9 +59,9 @@ def page_token(agent_key: str) -> str:
 
 
 def always(default: T) -> T:
-    """A default that is also serialized, so that readers need not know the initial phase."""
-    found: T = msgspec.field(default_factory=lambda: default)
-    return found
+    """Returns a field default that is serialized even so, so that readers need not know the initial phase."""
+    field: T = msgspec.field(default_factory=lambda: default)
+    return field
 
 
 class Member(Document, frozen=True):
@@ -152,14 +152,14 @@ FaultPhase: TypeAlias = Literal["waiting", "standing", "healing", "over", "refus
 
 
 class Fault(Document, frozen=True, tag="fault", tag_field="type"):
-    """One fault; a band on the time axis from `beganMs` to `endedMs`. What it does holds while `standing`."""
+    """One fault; a band on the time axis from `beganMs` to `endedMs`. It is in effect while `standing`."""
 
     at_ms: int
     id: str
     kind: str
     phase: FaultPhase = always("waiting")
     does: str = ""
-    """In words: `cuts demo-0 | demo-1,demo-2 (isolate)`."""
+    """A description of the effect: `cuts demo-0 | demo-1,demo-2 (isolate)`."""
     system: str | None = None
     """The id of the system that it is aimed at."""
     members: tuple[str, ...] = ()
@@ -180,11 +180,11 @@ class Fault(Document, frozen=True, tag="fault", tag_field="type"):
     """The id of the run that it belongs to."""
     message: str = ""
     onsets: tuple[Onset, ...] | None = None
-    """Only for a fault that waits for a moment: the members that it has reached, and when."""
+    """The members that the fault has reached, and when; only for a fault that waits for a failpoint."""
     timing: str = ""
-    """That moment in words: `just before a write`."""
+    """A description of the failpoint: `just before a write`."""
     bundles: tuple[Bundle, ...] = ()
-    """In place of more than 512 `edges`."""
+    """The compact form that replaces `edges` if there are more than 512."""
 
 
 class PhaseSpan(Document, frozen=True):
@@ -206,7 +206,7 @@ class CheckResult(Document, frozen=True):
 
 
 class Tile(Document, frozen=True):
-    """A figure of a lesson, formatted as in the terminal and the report."""
+    """A figure of a summary, formatted as in the terminal and the report."""
 
     label: str
     text: str
@@ -240,15 +240,19 @@ class Run(Document, frozen=True, tag="run", tag_field="type"):
     systems: tuple[str, ...] = ()
     """The ids of the run's systems."""
     files: dict[str, int] = msgspec.field(default_factory=dict)
-    """By name, with their size in bytes, or 0 where that is not known; at `v1/runs/ID/artifacts/NAME`."""
+    """The size in bytes of each file, by name, or 0 if that is not known.
+
+    The files are at `v1/runs/ID/artifacts/NAME`.
+    """
     headline: tuple[str, ...] = ()
     """The systems' main results; `lesson` has them too."""
     intended: dict[str, str] = msgspec.field(default_factory=dict)
-    """Those of `expects` and `checks` that are anomalies which the scenario is meant to show, in words."""
+    """A description of each of `expects` and `checks` that is an anomaly which the scenario is meant to show.
+    """
     lesson: Lesson | None = None
-    """The top of the verdict. Live, it follows `verdict` a moment later."""
+    """The summary at the top of the verdict. In a live run, it arrives shortly after `verdict`."""
     tiles: tuple[Tile, ...] = ()
-    """The lesson's figures."""
+    """The summary's figures."""
 
 
 class NodeLoad(Document, frozen=True):
@@ -308,7 +312,7 @@ class Spread(Document, frozen=True, tag="spread", tag_field="type"):
 
     at_ms: int
     id: str
-    """The system's."""
+    """The system's id."""
     nodes: tuple[NodeLoad, ...] = ()
     shards: tuple[ShardLoad, ...] = ()
     moves: tuple[Move, ...] = ()
@@ -337,7 +341,7 @@ class Holds(Document, frozen=True, tag="holds", tag_field="type"):
 
     at_ms: int
     id: str
-    """The system's."""
+    """The system's id."""
     holds: tuple[Hold, ...] = ()
 
 
@@ -347,7 +351,7 @@ class Clash(Document, frozen=True):
     id: str
     lock: str
     holders: tuple[Hold, ...]
-    """In the order in which they entered."""
+    """The holders, in the order in which they entered."""
 
 
 class Slice(Document, frozen=True):
@@ -379,7 +383,7 @@ class LogEnds(Document, frozen=True):
     hints: int | None = None
     """The number of writes that it has yet to hand over to other members."""
     picture: dict[str, Any] | None = None
-    """Whatever else its system's picture draws: a hosted protocol's `status_fields["picture"]`."""
+    """Whatever else its system's diagram draws: a hosted protocol's `status_fields["picture"]`."""
 
 
 REPLICA_FIELDS = ("keys", "behind", "hints")
@@ -393,13 +397,13 @@ class Tick(Document, frozen=True, tag="tick", tag_field="type"):
 
     at_ms: int
     loads: dict[str, Slice] = msgspec.field(default_factory=dict)
-    """By the load's id."""
+    """The outcomes, by the load's id."""
     logs: dict[str, dict[str, LogEnds]] = msgspec.field(default_factory=dict)
-    """By the system's id and the member's name; only those that have moved."""
+    """The progress of the members that have advanced, by the system's id and the member's name."""
 
 
 class Mark(Document, frozen=True, tag="mark", tag_field="type"):
-    """Something happened at one moment: `message` says it in one line for people, and `facts` as data.
+    """Something happened at one time: `message` says it in one line for people, and `facts` as data.
 
     `event` is the source's event type. Systems with leaders emit LeaderElected, LeaderLost, LeaderKnown,
     RoleChanged and Started, some also ElectionStarted. `weight` is `alarm` for a violated invariant, `news`

@@ -16,7 +16,7 @@ class Action(Document, frozen=True):
     on: Literal["lab", "scenario", "member", "edge", "key"]
     """The kind of target, which `Order` has to name. `key`: a member, and a key that it is asked for."""
     choices: tuple[str, ...] = ()
-    """For `scenario`: the library's, by name."""
+    """The names of the library's scenarios, if `on` is `scenario`."""
     about: dict[str, str] = msgspec.field(default_factory=dict)
     """A one-sentence description of each choice."""
 
@@ -38,14 +38,14 @@ class Order(Document, frozen=True, forbid_unknown_fields=True):
     member: str | None = None
     source: str | None = None
     target: str | None = None
-    """For an edge: the member that stops receiving from `source`."""
+    """The member that stops receiving from `source`, for an action on an edge."""
     key: str | None = None
     value: str | None = None
     """The value to write."""
     seconds: int = 10
     """The fault's duration."""
     preview: bool = False
-    """Only answer with the manifests, and do nothing."""
+    """Whether to only return the manifests, and do nothing."""
     namespace: str | None = None
     """Where to run a scenario, or whose faults to heal. Without it `heal` covers all namespaces."""
     faults: tuple[str, ...] | None = None
@@ -69,7 +69,7 @@ class Done(Document, frozen=True):
     """The reply to `POST v1/lab/deeds`."""
 
     yaml: str
-    """The same for `kubectl`: manifests to apply, or a command in a comment."""
+    """The equivalent for `kubectl`: manifests to apply, or a command in a comment."""
     ids: tuple[str, ...] = ()
     """The `Fault.id` of each fault created or ended, or a run's uid."""
     command: str = ""

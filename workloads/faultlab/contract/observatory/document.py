@@ -4,4 +4,4 @@ import msgspec
 
 
 class Document(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """What is None, empty or has its default is left out of the JSON."""
+    """A JSON document of the web UI. Fields that are None, empty or have their default are left out."""

@@ -20,25 +20,28 @@ class Titles(Document, frozen=True):
     led: str | None = None
     """The status while somebody leads; `{leader}` and `{term}` are filled in."""
     unled: str | None = None
-    """The status while nobody does."""
+    """The status while nobody leads."""
     leads: str | None = None
-    """On the leader's lane of the timeline."""
+    """The label on the leader's lane of the timeline."""
     leader: str | None = None
-    """Below the leader, instead of its role."""
+    """The label below the leader, instead of its role."""
     member: str | None = None
-    """Below the other members."""
+    """The label below the other members."""
 
 
 class Drawing(Document, frozen=True):
-    """What is left out, the page derives from the members' roles, terms and logs."""
+    """How the page draws a system.
+
+    It derives whatever is left out from the members' roles, terms and logs.
+    """
 
     picture: str | None = None
     """A name in `web/src/systems/table.ts`, for a system that has more to show than members and links."""
     layout: Literal["ring", "rows"] = "ring"
-    """`rows`: one for each `Member.part`. A picture may place the members itself."""
+    """`rows`: one for each `Member.part`. A diagram may position the members itself."""
     titles: Titles | None = None
     legend: tuple[Key, ...] | None = None
     help: tuple[str, ...] | None = None
     """The paragraphs under "What do I see here?"."""
     settings: dict[str, Any] | None = None
-    """The system's spec with its defaults. The lab fills it in where there is a picture."""
+    """The system's spec with its defaults. The lab fills it in where `picture` is set."""

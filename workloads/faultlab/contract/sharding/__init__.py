@@ -2,7 +2,7 @@
 
 The configuration is one JSON file, the same for all nodes. What may change while the store runs (its nodes,
 their capacities, what the mitigator may do) is in `StoreSettings`: the file has what the store begins with,
-and `POST /settings` at the node that leads the directory takes what shall be from now on. Send it again until
+and `POST /settings` at the node that leads the directory sets the new desired settings. Send it again until
 `reached`.
 
 Shards are called `shard 1`, `shard 2` and so on; `ShardStatus.id` is the number. Besides the standard
@@ -16,7 +16,7 @@ version of the map, where there is one. Their facts are in `faultlab.contract.fa
 The directory's leader emits the others:
 
 - `MapChanged`: a new version of the map, and why.
-- `MoveBegun`, `MoveDone`, `MoveCancelled`: places pass from one group of nodes to another.
+- `MoveBegun`, `MoveDone`, `MoveCancelled`: key ranges pass from one group of nodes to another.
 - `NodeReplaced`: a node was admitted with a new disk.
 - `HotSpotFound`, `HotSpotGone`: where, of which kind, and how hot.
 - `CureApplied`, `CureEnded`, `CureRefused`: what the mitigator does about it, or would do, and why.

@@ -19,9 +19,9 @@ class Partitioning(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_f
 
     type: PartitioningType = "hash"
     split_points: tuple[str, ...] = ()
-    """For `range`: the shard boundaries. Missing ones are guessed from the alphabet."""
+    """The shard boundaries of `range`. Missing ones are guessed from the alphabet."""
     virtual_nodes: int = 64
-    """For `consistentHash`: points on the ring for each shard."""
+    """The points on the ring for each shard, for `consistentHash`."""
     hash_function: HashFunction = "crc16"
     """Applies to all but `range`."""
 
@@ -35,7 +35,7 @@ class Mitigation(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     hot_at: float = 1.25
     """A node is hot at this multiple of the mean load."""
     cool_at: float = 1.1
-    """A hot node counts as cured below this multiple."""
+    """A hot node is no longer hot below this multiple."""
     moves_per_minute: int = 20
     """The rate limit for moves and splits."""
     stale_reads_ms: int = 500
@@ -105,13 +105,13 @@ class MoveOrder(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fiel
     do: Literal["move", "split", "merge", "cancel"]
     shard: int = 0
     to: tuple[str, ...] = ()
-    """For `move`: the destination nodes, leader first. Current replicas fill any remaining places."""
+    """The destination nodes of a `move`, leader first. Current replicas make up any that are missing."""
     at: str | None = None
-    """For `split`: a key; None: in the middle of the shard's load, or of what it owns."""
+    """The key at which to `split`. None splits in the middle of the shard's load, or of what it owns."""
     into: int = 0
-    """For `merge`: the shard that remains."""
+    """The shard that remains after a `merge`."""
     move: int = 0
-    """Applies to `cancel`."""
+    """The number of the move to `cancel`."""
 
 
 class MoveReply(msgspec.Struct, frozen=True, rename="camel"):

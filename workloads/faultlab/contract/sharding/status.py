@@ -65,9 +65,9 @@ class DecisionStatus(msgspec.Struct, frozen=True, rename="camel"):
     at: str
     """RFC 3339, UTC."""
     cure: Cure | None
-    """None if no allowed cure applies."""
+    """The mitigation; None if no allowed mitigation applies."""
     what: str
-    """In one sentence, with the reason."""
+    """The decision in one sentence, with the reason."""
     acted: bool = True
 
 
@@ -88,7 +88,7 @@ class ShardsStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     not_ready_reason: str | None = None
     """Why this node is not ready; None when it is."""
     rejoining: bool = False
-    """It has lost its disk and is not a full member again yet."""
+    """Whether the node has lost its disk and is not a full member again yet."""
     applied: dict[str, int] = msgspec.field(default_factory=dict)
     """The applied index of each Raft group on this node, by the group's number."""
 

@@ -1,4 +1,4 @@
-"""The registry of protocol dialects, each defined in its own file."""
+"""The registry of protocol drivers, each defined in its own file."""
 
 from typing import Final
 
@@ -31,30 +31,30 @@ DIALECTS: Final[dict[str, Dialect]] = {
     "hosted": hosted.DIALECT,
     "shop": shop.DIALECT,
 }
-"""The dialects, keyed by the configuration's `speaks`."""
+"""The drivers, keyed by the configuration's `speaks`."""
 
 
 def problem_of(config: LoadConfig) -> str | None:
-    """Describes a setting that the dialect does not support, with the alternatives; None if there is none."""
-    dialect = DIALECTS.get(config.speaks)
-    if dialect is None:
+    """Describes a setting that the driver does not support, with the alternatives; None if there is none."""
+    driver = DIALECTS.get(config.speaks)
+    if driver is None:
         return f"speaks: {config.speaks} is not supported; write one of {', '.join(DIALECTS)}"
     weights: dict[str, int] = msgspec.structs.asdict(config.mix)
-    lacking = [f for f, weight in weights.items() if weight and f not in dialect.operations]
+    lacking = [f for f, weight in weights.items() if weight and f not in driver.operations]
     if lacking:
-        has = ", ".join(dialect.operations)
-        return f"mix: {config.speaks} has no {' and no '.join(lacking)}; it has {has}"
+        supported = ", ".join(driver.operations)
+        return f"mix: {config.speaks} has no {' and no '.join(lacking)}; it has {supported}"
     if config.transactions is None:
-        if config.mix.txn and dialect is postgres.DIALECT:
+        if config.mix.txn and driver is postgres.DIALECT:
             return "mix: txn needs an isolation level; write transactions: {isolation: serializable}"
-    elif dialect is not postgres.DIALECT:
+    elif driver is not postgres.DIALECT:
         return f"transactions: only for postgres, and this system speaks {config.speaks}; leave it out"
     elif {f for f, weight in weights.items() if weight} - {"read"} != {"txn"}:
         return "mix: a load of transactions has only read and txn; write {read: 20, write: 0, txn: 80}"
-    if config.reads not in dialect.reads:
-        return f"reads: {config.speaks} has no {config.reads} reads; it has {', '.join(dialect.reads)}"
-    if config.fixed_map and (dialect is not sharded.DIALECT or config.roam):
+    if config.reads not in driver.reads:
+        return f"reads: {config.speaks} has no {config.reads} reads; it has {', '.join(driver.reads)}"
+    if config.fixed_map and (driver is not sharded.DIALECT or config.roam):
         return "fixedMap needs a sharded store and clients that do not roam; leave it out"
-    if config.roam and dialect.guide is not None:
+    if config.roam and driver.guide is not None:
         return f"roam: clients of {config.speaks} follow the primary, so they cannot roam; leave it out"
     return None

@@ -2,7 +2,7 @@
 
 A pod that is created again gets another address, and its old one may go to a pod that is no member. A member
 keeps its first address as its `host`, and every connection looks that up here, as it would a name in DNS.
-A pod with a new name takes the place of one that has left, and with it that one's clients.
+A pod with a new name replaces a pod that has left, and inherits its clients.
 """
 
 from collections.abc import Mapping
@@ -12,14 +12,17 @@ from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects.contract import Connect, Connected, Gone, NotSent, Reply
 
 Addresses = Mapping[str, str | None]
-"""By pod name, one for each member of `first_addresses` and in that order. None means no pod."""
+"""Maps pod names to addresses, one for each member of `first_addresses` and in that order.
+
+None means no pod.
+"""
 
 _current: dict[str, str | None] = {}
 _names: dict[str, str] = {}
 
 
 def first_addresses(members: tuple[PeerAddress, ...]) -> dict[str, str | None]:
-    """By member name; members that have a host name are left out."""
+    """Returns the members' initial IP addresses by name. Members that have a host name are left out."""
     return {member.name: member.host for member in members if is_address(member.host)}
 
 
@@ -32,10 +35,13 @@ def is_address(host: str) -> bool:
 
 
 def succeeded(before: Addresses, reported: Mapping[str, str | None]) -> dict[str, str | None]:
-    """Returns `before` with the reported addresses. A new name takes the place of one that is not
-    reported; other places stay as they are."""
+    """Returns `before` updated with the reported addresses.
+
+    A new name replaces a name that is no longer reported, at the same position. Other entries stay as they
+    are.
+    """
     newcomers = (name for name in reported if name not in before)
-    after = {}
+    after: dict[str, str | None] = {}
     for name, address in before.items():
         pod = name if name in reported else next(newcomers, name)
         after[pod] = reported.get(pod, address)
@@ -43,7 +49,7 @@ def succeeded(before: Addresses, reported: Mapping[str, str | None]) -> dict[str
 
 
 def update(members: tuple[PeerAddress, ...], addresses: Addresses) -> None:
-    """Replaces the table of this process."""
+    """Replaces this process's table of the members' current pods and addresses."""
     _current.clear()
     _names.clear()
     by_address = [member for member in members if is_address(member.host)]
@@ -53,17 +59,17 @@ def update(members: tuple[PeerAddress, ...], addresses: Addresses) -> None:
 
 
 def current(host: str) -> str | None:
-    """None if the member has no pod."""
+    """Returns the current address of the member whose first address was `host`; None if it has no pod."""
     return _current.get(host, host)
 
 
 def pod_name(member: PeerAddress) -> str:
-    """The name of the pod that is now in the member's place."""
+    """Returns the name of the pod that currently serves as this member."""
     return _names.get(member.name, member.name)
 
 
 def to_dial(host: str) -> str:
-    """Raises Gone if the member has no pod."""
+    """Returns the address to connect to for a member's `host`. Raises Gone if the member has no pod."""
     address = current(host)
     if address is None:
         raise Gone(f"the pod that was at {host} is gone, and no other has taken its place")
@@ -71,7 +77,7 @@ def to_dial(host: str) -> str:
 
 
 def following(connect: Connect) -> Connect:
-    """Returns a `Connect` whose connections end when another pod takes the member's place."""
+    """Wraps a `Connect`, so that its connections end when another pod replaces the member's."""
 
     def connect_following(member: PeerAddress, timeout_s: float) -> Connected:
         if is_address(member.host):
@@ -82,12 +88,12 @@ def following(connect: Connect) -> Connect:
 
 
 def is_outdated(connection: Connected) -> bool:
-    """Whether another pod has taken the member's place, so that the next request would raise NotSent."""
+    """Returns whether another pod has replaced the member's, so that the next request would raise NotSent."""
     return isinstance(connection, _PodConnection) and connection.outdated
 
 
 class _PodConnection:
-    """A connection to the pod that was in a member's place when it was opened.
+    """A connection to the pod that served as a member when it was opened.
 
     A terminating pod may answer for a long time, and the history would credit that to its successor. So the
     connection ends then. It does not reconnect, because the rest of an open transaction would run outside it.

@@ -1,4 +1,4 @@
-"""A group whose members may lie: each command goes to all of them, and only enough equal answers count."""
+"""A group whose members may lie: each command goes to all of them, and a reply counts once enough agree."""
 
 import queue
 import threading
@@ -34,7 +34,10 @@ class _Line:
         over: threading.Event,
         out: "queue.Queue[Reply | None]",
     ) -> None:
-        """Puts the reply into `out`, or None. Sends nothing once the operation is `over`."""
+        """Sends the command and puts the reply into `out`, or None if there is none.
+
+        Sends nothing once `finished` is set.
+        """
         reply = None
         with self._turn:
             try:
@@ -60,18 +63,20 @@ class _Line:
 
 
 class AllMembers:
-    """One client's connections. A slow or silent member holds nothing up."""
+    """One client's connections to all members. A slow or silent member delays nothing."""
 
     def __init__(self, members: Sequence[PeerAddress], connect: Connect) -> None:
         self._lines = [_Line(member, connect) for member in members]
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
         """Returns the first convincing reply, or an error that all members gave. Raises Indefinite."""
-        deadline, over, members = time.monotonic() + timeout_s, threading.Event(), len(self._lines)
+        deadline, finished, member_count = time.monotonic() + timeout_s, threading.Event(), len(self._lines)
         replies: queue.Queue[Reply | None] = queue.Queue()
-        for line in self._lines:
-            threading.Thread(target=line.ask, args=(command, deadline, over, replies), daemon=True).start()
-        answers: list[object] = []
+        for connection in self._lines:
+            threading.Thread(
+                target=connection.ask, args=(command, deadline, finished, replies), daemon=True
+            ).start()
+        values: list[object] = []
         refusals = 0
         try:
             with suppress(queue.Empty):
@@ -80,19 +85,22 @@ class AllMembers:
                     if reply is None:
                         continue
                     if not isinstance(reply.value, hiredis.ReplyError):
-                        answers.append(reply.value)
-                        if convincing(reply.value, answers, members):
+                        values.append(reply.value)
+                        if convincing(reply.value, values, member_count):
                             return reply
-                    elif not str(reply.value).startswith("UNKNOWN") and (refusals := refusals + 1) == members:
+                    elif (
+                        not str(reply.value).startswith("UNKNOWN")
+                        and (refusals := refusals + 1) == member_count
+                    ):
                         return reply
         finally:
-            over.set()
+            finished.set()
         self.close()
-        raise Indefinite(f"too few members agree: {len(answers)} of {members} answered")
+        raise Indefinite(f"too few members agree: {len(values)} of {member_count} answered")
 
     def close(self) -> None:
-        for line in self._lines:
-            line.close()
+        for connection in self._lines:
+            connection.close()
 
 
 def _connecting(config: LoadConfig, login: Login | None) -> Connect:

@@ -1,7 +1,7 @@
-"""The dialect interface: how workloads' commands reach one kind of store, and what its answers prove.
+"""The driver interface: how workloads' commands reach one kind of store, and what its replies prove.
 
-Workloads ask in the words of Redis (`GET key`), whatever the members speak. A dialect translates, sends each
-command at most once, and says definitely whether something may have happened. It knows nothing of histories.
+Workloads use Redis' commands (`GET key`), whatever the members speak. A driver translates them, sends each
+command at most once, and says definitely whether it may have taken effect. It knows nothing of histories.
 """
 
 from collections.abc import Callable
@@ -25,7 +25,7 @@ class Unanswered(NotSent):
 
 
 class Misconfigured(NotSent):
-    """The member's protocol or login does not match the configuration. Asking again is no use."""
+    """The member's protocol or login does not match the configuration. Retrying is useless."""
 
 
 WANTS_LOGIN: Final = (
@@ -40,7 +40,7 @@ class Gone(NotSent):
 
 
 class Indefinite(ClientError):
-    """It was sent, at least in part, and no answer came: it may have happened or may yet."""
+    """The command was sent, at least in part, and no reply came. It may have taken effect, or may yet."""
 
 
 class Reply(NamedTuple):
@@ -87,7 +87,7 @@ class Guide(Protocol):
 
 @runtime_checkable
 class Router(Guide, Protocol):
-    """A guide for a store whose members have different keys."""
+    """A `MemberSelector` for a store whose members have different keys."""
 
     def owner(self, key: str, home: PeerAddress) -> PeerAddress:
         """Returns the member that has the key, without waiting."""
@@ -101,12 +101,21 @@ class Dialect(NamedTuple):
     """The supported operations of a LoadTest's `mix`."""
     connect: Callable[[LoadConfig, Login | None], Connect]
     guide: Callable[[LoadConfig, Connect], Guide] | None = None
-    """Creates a guide for each client. None: clients send to where they are at home, or are redirected."""
+    """Creates a `MemberSelector` for each client.
+
+    If None, clients send to their home member, or are redirected.
+    """
     sessions: bool = False
-    """Whether writes have a session and a number. Without, none is sent twice: it might be applied twice."""
+    """Whether writes carry a session and a sequence number.
+
+    Without them no write is resent: it might be applied twice.
+    """
     sent_again: tuple[str, ...] = ()
-    """Error codes of transient refusals. They are definite, so whatever met one may be sent again; it goes
-    where a `MOVED` says, and the next operation begins at home."""
+    """Error codes of transient refusals.
+
+    They are definite, so the refused command may be sent again. It goes where a `MOVED` says, and the next
+    operation begins at home.
+    """
     reads: tuple[Reads, ...] = ("linearizable",)
     protocol: str = "RESP"
     """The protocol's name on Locust's page."""

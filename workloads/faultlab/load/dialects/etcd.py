@@ -2,17 +2,17 @@
 
 | command | request | |
 |---|---|---|
-| GET | `kv/range` | `serializable` as the load's `reads` say: then the member answers from what it has |
+| GET | `kv/range` | `serializable` if the load's `reads` say so: the member answers from its own state |
 | SET | `kv/put` | |
 | CAS | `kv/txn` | puts where the value is the expected one |
 
 etcd has no command that appends or counts: a client would have to read and swap until it wins, which is more
 than one operation.
 
-**What an error proves.** `DEFINITE` are refusals after which nothing happens any more. Every other error
-leaves open whether the write is still to come: above all 503, with which one ends that found no majority in
-time. So does "database space exceeded": etcd's `quotaApplierV3` applies the write first and reports the full
-database afterwards.
+**What an error proves.** After the refusals in `DEFINITE`, the write will not happen. Every other error
+leaves open whether it still will. That is true above all of 503, which ends a write that found no majority in
+time. It is also true of "database space exceeded": etcd's `quotaApplierV3` applies the write first and
+reports the full database afterwards.
 """
 
 import base64
@@ -100,13 +100,13 @@ _DECODE: Final = msgspec.json.Decoder(_Document).decode
 
 
 class LoggedIn:
-    """One login for all clients of a process: a password costs etcd a tenth of a second of a core."""
+    """One login for all clients of a process: checking a password costs etcd a tenth of a second of CPU."""
 
     def __init__(self, login: Login | None) -> None:
         self.login = login
         self.lock = threading.Lock()
         self.token: str | None = None
-        """None if the next client has to log in."""
+        """The auth token; None if the next client has to log in."""
 
 
 class Connection(TcpConnection):
@@ -133,7 +133,7 @@ class Connection(TcpConnection):
             raise
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends `command` once, returns its reply; raises Indefinite, and then the connection is shut."""
+        """Sends `command` once and returns its reply. Raises Indefinite, after closing the connection."""
         deadline = time.monotonic() + timeout_s
         path, body, result = _REQUESTS[command[0]](*command[1:])
         if command[0] == "GET" and self._serializable:
@@ -226,20 +226,20 @@ class Connection(TcpConnection):
         while b"\r\n\r\n" not in received and len(received) < LONGEST_HEAD and received.startswith(b"HTTP"):
             received += self.receive(deadline)
         head, _, content = received.partition(b"\r\n\r\n")
-        found = _HEAD.match(head)
-        if not found:
+        match = _HEAD.match(head)
+        if not match:
             raise Indefinite(f"not an answer in HTTP with a length: {head[:100]!r}")
-        if found["length"] is None:
-            return int(found["status"]), self._chunked(content, deadline)
-        length = int(found["length"])
+        if match["length"] is None:
+            return int(match["status"]), self._chunked(content, deadline)
+        length = int(match["length"])
         while len(content) < length:
             content += self.receive(deadline)
-        return int(found["status"]), content
+        return int(match["status"]), content
 
     def _chunked(self, buffer: bytes, deadline: float) -> bytes:
         """Reads the chunked body that begins in `buffer`. etcd 3.4 sends errors that way, with trailers."""
 
-        def line(at_least: int = 0) -> bytes:
+        def read_line(at_least: int = 0) -> bytes:
             nonlocal buffer
             while (end := buffer.find(b"\r\n", at_least)) < 0:
                 buffer += self.receive(deadline)
@@ -247,12 +247,12 @@ class Connection(TcpConnection):
             return taken
 
         content = b""
-        while size := _CHUNK_SIZE.match(line()):
+        while size := _CHUNK_SIZE.match(read_line()):
             if not (length := int(size[0], 16)):
-                while line():  # Trailers.
+                while read_line():  # Trailers.
                     pass
                 return content
-            content += line(length)
+            content += read_line(length)
         raise Indefinite("invalid chunk size in an HTTP response")
 
 

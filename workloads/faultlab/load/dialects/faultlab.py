@@ -1,4 +1,4 @@
-"""The lab's own store: RESP in META mode, where every answer names its member and term, and sessions.
+"""The lab's own store: RESP in META mode, where every reply names its member and term, and sessions.
 
 Its members understand `CAS` and, for the rest, what Redis does.
 """
@@ -30,32 +30,32 @@ class Connection(RespConnection):
         deadline = time.monotonic() + timeout_s
         super().__init__(host, port, timeout_s)
         try:
-            answer = self.exchange(("AUTH", *login), deadline) if login else None
-            if not isinstance(answer, Exception):
-                answer = self.exchange(("CLIENT", "META", "ON"), deadline)
+            reply = self.exchange(("AUTH", *login), deadline) if login else None
+            if not isinstance(reply, Exception):
+                reply = self.exchange(("CLIENT", "META", "ON"), deadline)
         except ClientError as error:
             self.close()
             raise NotSent(f"handshake with {self.address}: {error}") from error
-        if isinstance(answer, Exception):
+        if isinstance(reply, Exception):
             self.close()
-            raise NotSent(f"{self.address} refuses AUTH or CLIENT META ON: {answer}")
+            raise NotSent(f"{self.address} refuses AUTH or CLIENT META ON: {reply}")
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends `command` once, returns its reply; raises Indefinite, and then the connection is shut."""
+        """Sends `command` once and returns its reply. Raises Indefinite, after closing the connection."""
         try:
-            answer = self.exchange(command, time.monotonic() + timeout_s)
+            reply = self.exchange(command, time.monotonic() + timeout_s)
         except Indefinite:
             self.close()
             raise
-        if not isinstance(answer, list) or len(answer) != 2 or not isinstance(answer[1], list):
+        if not isinstance(reply, list) or len(reply) != 2 or not isinstance(reply[1], list):
             self.close()
-            raise Indefinite(f"not a META reply: {answer!r}"[:200])
-        value, (member, term, *version) = answer
+            raise Indefinite(f"not a META reply: {reply!r}"[:200])
+        value, (member, term, *version) = reply
         return Reply(value, member.decode() if isinstance(member, bytes) else None, term, *version[:1])
 
 
 def over_tcp(member: PeerAddress, timeout_s: float, login: Login | None = None) -> Connected:
-    """A connection to the member's client port."""
+    """Opens a connection to the member's client port."""
     return Connection(member.host, member.client_port, timeout_s, login)
 
 

@@ -12,7 +12,7 @@ SLOTS: Final = 16_384
 
 
 class FixedMap:
-    """One client's map."""
+    """One client's slot map, which is fetched on first use."""
 
     def __init__(self, config: LoadConfig, connect: Connect) -> None:
         self._config = config

@@ -3,9 +3,9 @@
 The table is `faultlab_load (key text PRIMARY KEY, value text NOT NULL)`. The load creates it if it is
 missing, and touches nothing else.
 
-**What an answer proves.** An ERROR in place of a statement's result is definite: PostgreSQL's protocol
+**What a reply proves.** An ERROR in place of a statement's result is definite: PostgreSQL's protocol
 promises a rollback. An ERROR while it commits is definite only if its SQLSTATE means a rollback, because the
-server may report others, such as a cancel, after it has committed. A write is also unknown if no answer came,
+server may report others, such as a cancel, after it has committed. A write is also unknown if no reply came,
 if the session ended, or if the server warned that it stopped waiting for its replicas: it then reports
 success, and others can read the write, but a failover may lose it.
 
@@ -102,23 +102,24 @@ class Connection:
         login: Login | None,
         turns: Iterator[int],
     ) -> None:
-        """Connects, logs in and makes sure of the table within `timeout_s`; raises NotSent.
+        """Connects, logs in and creates the table if needed, within `timeout_s`. Raises NotSent.
 
-        `turns` spreads the clients over the replicas."""
+        `replica_counter` is shared by all clients, and spreads them over the replicas.
+        """
         deadline = time.monotonic() + timeout_s
         self._member, self._config, self._turns = member, config, turns
         self._parameters = _parameters(config, login)
         self._cancel_after_s = int(config.options.get("cancelAfterMs", 0)) / 1000
         everywhere = config.transactions is not None and config.transactions.read_everywhere
         self._reads_replicas = everywhere or config.reads == "serializable"
-        self._others = [each for each in config.members if each != member and self._reads_replicas]
+        self._others = [peer for peer in config.members if peer != member and self._reads_replicas]
         self._at_replica = cycle((True, False) if everywhere else (True,))
         self._replica: tuple[PeerAddress, Wire] | None = None
         self._replica_pod = ""
         self._position: str | None = None
-        """A position in the primary's log after this client's last write; None until it is asked for."""
+        """A position in the primary's log after this client's last write; None until it is queried."""
         self._transaction: tuple[PeerAddress, Wire] | None = None
-        """Where the open transaction runs."""
+        """The member and the connection of the open transaction."""
         self._locking = False
         self._hasty = cycle((False, True))
         self._wire = self._open(member, deadline)
@@ -131,7 +132,7 @@ class Connection:
             raise
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends `command` once, returns its reply; raises ClientError, and then the connection is shut."""
+        """Sends `command` once and returns its reply. Raises ClientError, after closing the connection."""
         deadline = time.monotonic() + timeout_s
         try:
             if command[0] == "TIMELINE":
@@ -166,16 +167,16 @@ class Connection:
             raise
 
     def _prepare(self, deadline: float) -> None:
-        found = self._wire.execute(_INSPECT, (), deadline)
-        if found.code:
-            raise NotSent(f"{self._member.name} refuses a query: {found.message}")
+        inspection = self._wire.execute(_INSPECT, (), deadline)
+        if inspection.code:
+            raise NotSent(f"{self._member.name} refuses a query: {inspection.message}")
         user = self._parameters["user"]
-        if found.row[1] == b"f":
+        if inspection.row[1] == b"f":
             raise Misconfigured(
                 f"{self._member.name} has a table {TABLE} that {user} may not use: grant it SELECT, INSERT, "
                 "UPDATE and DELETE"
             )
-        if found.row == (b"f", None):
+        if inspection.row == (b"f", None):
             # Any other error is that of a client who lost the race to create it.
             created = self._wire.execute(_CREATE, (), deadline)
             if created.code in _NO_PRIVILEGE:
@@ -190,8 +191,8 @@ class Connection:
         begin = sql.begin(settings.isolation, reads_only=reads_only)
         # FOR UPDATE locks only rows that exist.
         rows = [(_ADD_ROW, (key,)) for key in keys if self._locking]
-        hasty = settings.mixed_durability and not reads_only and next(self._hasty)
-        statements = [*rows, (begin, ()), *([(_DO_NOT_WAIT, ())] if hasty else [])]
+        commits_async = settings.mixed_durability and not reads_only and next(self._hasty)
+        statements = [*rows, (begin, ()), *([(_DO_NOT_WAIT, ())] if commits_async else [])]
         try:
             member, wire = self._reader(deadline) if reads_only else (self._member, self._wire)
             for statement, values in statements:
@@ -203,7 +204,7 @@ class Connection:
         return Reply(b"OK", answered_by=member)
 
     def _within(self, member: PeerAddress, wire: "Wire", command: tuple[str, ...], deadline: float) -> Reply:
-        """Sends a command of the open transaction, which an error ends."""
+        """Sends a command of the open transaction. An error ends the transaction."""
         if command[0] == "COMMIT":
             self._transaction = None
             if wire is self._wire:
@@ -257,11 +258,13 @@ class Connection:
         return Reply(shape(*result.row[1:]), answered_by=member)
 
     def _reader(self, deadline: float) -> tuple[PeerAddress, "Wire"]:
-        """Returns the server to read at, once it may be read."""
+        """Returns the member and the connection to read from, waiting for a replica's replay if so
+        configured.
+        """
         if not self._others or not next(self._at_replica):
             return self._member, self._wire
         if self._replica and pod_name(self._replica[0]) != self._replica_pod:
-            # The history would credit the answers of a terminating pod to its successor.
+            # The history would credit the replies of a terminating pod to its successor.
             self._replica[1].close()
             self._replica = None
         if self._replica is None:
@@ -287,6 +290,7 @@ class Connection:
 
 
 def _error(result: "Result") -> hiredis.ReplyError:
+    """Converts an SQL error to a reply error, which starts with UNKNOWN unless the rollback is certain."""
     if result.code in ABORTS:
         return hiredis.ReplyError(ABORTS[result.code])
     if result.before_commit:
@@ -298,7 +302,10 @@ def _error(result: "Result") -> hiredis.ReplyError:
 
 
 def _parameters(config: LoadConfig, login: Login | None) -> dict[str, str]:
-    """Without a CA, TLS is used where the server offers it, and nothing is verified."""
+    """Returns libpq's connection parameters.
+
+    Without a CA, TLS is used if the server offers it, but not verified.
+    """
     parameters = {
         "dbname": config.options.get("database", "postgres"),
         "user": (login and login.name) or config.options.get("user", "postgres"),

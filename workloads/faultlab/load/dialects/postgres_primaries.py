@@ -1,4 +1,4 @@
-"""Finds the primary of a PostgreSQL cluster by asking every member what it is.
+"""Finds the primary of a PostgreSQL cluster by polling every member's role.
 
 A client stays at home while its home is a primary, and otherwise goes to the primary with the latest
 timeline. So where an old primary goes on beside a promoted replica, both have clients.
@@ -15,9 +15,10 @@ POLL_EVERY_S: Final = 0.2
 
 
 class Primaries:
-    """What the members last answered, for all clients of a process: each connection costs a server a process.
+    """Tracks which members are primaries, for all clients of a process, since each connection costs a server
+    process.
 
-    Members are asked in the background while there are clients, so that a silent one holds nobody up.
+    Members are polled in the background while there are clients, so that a silent member delays nobody.
     """
 
     def __init__(self, members: Sequence[PeerAddress], connect: Connect, timeout_s: float) -> None:
@@ -25,13 +26,13 @@ class Primaries:
         self._connect = connect
         self._timeout_s = timeout_s
         self._timelines: dict[PeerAddress, int | None] = {}
-        """None for a member that is a replica or does not answer."""
+        """Each member's timeline; None for a member that is a replica or does not reply."""
         self._answered = threading.Condition()
         self._clients = 0
         self._stopped = threading.Event()
 
     def join(self) -> None:
-        """Counts a client; the first one starts the asking."""
+        """Registers a client. The first one starts the polling."""
         with self._answered:
             self._clients += 1
             if self._clients == 1:
@@ -40,7 +41,7 @@ class Primaries:
                     threading.Thread(target=self._watch, args=(member, self._stopped), daemon=True).start()
 
     def leave(self) -> None:
-        """The last client ends the asking."""
+        """Unregisters a client. The last one stops the polling."""
         with self._answered:
             self._clients -= 1
             if not self._clients:
@@ -50,7 +51,9 @@ class Primaries:
         """Returns the primary for a client of `home`, or `home` if there is none."""
         with self._answered:
             self._answered.wait_for(lambda: len(self._timelines) == len(self._members), 2 * self._timeout_s)
-            primaries = {member: line for member, line in self._timelines.items() if line is not None}
+            primaries = {
+                member: timeline for member, timeline in self._timelines.items() if timeline is not None
+            }
         return home if home in primaries else max(primaries, key=primaries.__getitem__, default=home)
 
     def _watch(self, member: PeerAddress, stopped: threading.Event) -> None:
@@ -71,14 +74,14 @@ class Primaries:
 
 
 class Primary:
-    """One client's `Guide`."""
+    """One client's `MemberSelector`, which picks the primary that the shared tracker knows."""
 
     def __init__(self, primaries: Primaries) -> None:
         self._primaries = primaries
         self._joined = False
 
     def target(self, home: PeerAddress) -> PeerAddress:
-        """Waits only for the members' first answers."""
+        """Returns the primary for a client of `home`. It waits only for the members' first replies."""
         if not self._joined:
             self._joined = True
             self._primaries.join()

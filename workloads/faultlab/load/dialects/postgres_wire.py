@@ -2,7 +2,7 @@
 
 psycopg's blocking interface has no timeout for a statement, and two seconds as the shortest for connecting.
 Its interface to libpq has neither limit, and waits wherever the caller does: here in `select`, which gevent
-makes cooperative. Deadlines are moments of `time.monotonic()`.
+makes cooperative. Deadlines are values of `time.monotonic()`.
 """
 
 import select
@@ -22,7 +22,7 @@ from faultlab.load.dialects.contract import Gone, Indefinite, NotSent, Unanswere
 
 
 class Result(NamedTuple):
-    """The server's answer to one statement."""
+    """The server's reply to one statement."""
 
     row: tuple[bytes | None, ...] = ()
     """The first row, as text; empty if there is none."""
@@ -46,10 +46,10 @@ class Wire:
         address = host_port(host, port)
         try:
             # libpq would look the name up itself, and block all other clients meanwhile.
-            found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+            addresses = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
         except OSError as error:
             raise Gone(f"connect to {address}: {error}") from error
-        settings = {"host": host, **parameters, "hostaddr": str(found[0][4][0]), "port": str(port)}
+        settings = {"host": host, **parameters, "hostaddr": str(addresses[0][4][0]), "port": str(port)}
         self._unreplicated = False
         self._session: PGconn = pq.PGconn.connect_start(make_conninfo("", **settings).encode())
         try:
@@ -137,7 +137,9 @@ class Wire:
             request.finish()
 
     def _notice(self, notice: PGresult) -> None:
-        """The warning of a cancelled wait has no code of its own, and its text is translated: any counts."""
+        """Notes any warning as a cancelled wait for replicas: that warning has no code, and its text is
+        translated.
+        """
         self._unreplicated |= notice.error_field(pq.DiagnosticField.SEVERITY_NONLOCALIZED) == b"WARNING"
 
 

@@ -1,17 +1,17 @@
 """A plain Redis, 6.2 or later: one server, or a primary with replicas that Sentinel watches over.
 
-**Clients** behave as those of Sentinel do. Each is at home at one member, asks it now and then who is primary
-in its eyes (ROLE), and sends everything there. So where a primary is cut off, those at home with it stay with
-it, and the others go on with the replica that was promoted. Nobody sends to a server that is not among the
-load's members. A replica may name its primary by an address that is no member's, such as a Service's: its
-clients then go to the member that says it is a primary.
+**Clients** behave like Sentinel's. Each has a home member, asks it periodically which server it takes for
+the primary (ROLE), and sends everything there. So if a primary is cut off, the clients whose home it is stay
+with it, and the others go on with the replica that was promoted. No client sends to a server that is not
+among the load's members. A replica may name its primary by an address that is no member's, such as a
+Service's. Its clients then go to the member that says it is a primary.
 
 **Replicas answer no operations.** Redis would serve reads there, and with `replica-read-only no` writes too.
 Stale or lost data would then be the fault of the lab's routing, so the client refuses them.
 
 **An error reply is definite.** Redis refuses a command before it runs - `READONLY`, `MASTERDOWN`, `LOADING`,
 `NOREPLICAS`, `MISCONF`, `OOM`, `BUSY` - or the command finds out that it cannot do its work before it changes
-anything. The one script writes last, so that holds for it, too. An answer that did not come proves nothing.
+anything. The one script writes last, so the same is true of it. A missing reply proves nothing.
 """
 
 import socket
@@ -47,10 +47,10 @@ COMPARE_AND_SET: Final = (
 )
 
 POLL_EVERY_S: Final = 0.25
-"""How often a client asks at home who the primary is."""
+"""How often a client asks its home member which server is the primary."""
 
 RESOLVE_EVERY_S: Final = 10.0
-"""How often the name of the same primary is looked up again. One that nobody knows can take 5 s to fail."""
+"""How often the name of the same primary is resolved again. An unknown name can take 5 s to fail."""
 
 AT_A_REPLICA: Final = "READONLY this server is a replica, and no primary is known"
 
@@ -85,7 +85,7 @@ class Connection(RespConnection):
             raise
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends `command` once, returns its reply; raises ClientError, and then the connection is shut."""
+        """Sends `command` once and returns its reply. Raises ClientError, after closing the connection."""
         if command[0] == "CAS":
             _, key, expected, new = command
             command = ("EVAL", COMPARE_AND_SET, "1", key, expected, new)
@@ -98,11 +98,12 @@ class Connection(RespConnection):
             raise
 
     def _at_primary(self, command: tuple[str, ...], deadline: float) -> Any:
+        """Sends the command and returns the reply, but returns an error for a read or write at a replica."""
         if command[0] in _READS:
             # In one packet, so that the role is the one in which the server answered the read.
-            answer, role = self.pipeline((command, ("ROLE",)), deadline)
+            reply, role = self.pipeline((command, ("ROLE",)), deadline)
             self._was_replica = _is_replica(role)
-            return hiredis.ReplyError(AT_A_REPLICA) if self._was_replica else answer
+            return hiredis.ReplyError(AT_A_REPLICA) if self._was_replica else reply
         if command[0] in _WRITES and self._was_replica:
             self._was_replica = _is_replica(self._ask(("ROLE",), deadline))
             if self._was_replica:
@@ -124,34 +125,34 @@ class Connection(RespConnection):
         self._was_replica = _is_replica(self._ask(("ROLE",), deadline))
 
     def _ask(self, command: tuple[str, ...], deadline: float) -> list[Any]:
-        """Sends a command that every Redis answers with a list."""
+        """Sends a command to which every Redis replies with a list. Raises NotSent for any other reply."""
         try:
-            answer = self.exchange(command, deadline)
+            reply = self.exchange(command, deadline)
         except NotResp as error:
             raise Misconfigured(
                 f"{self._name} is not Redis: it answers {error.received!r}; correct port or speaks"
             ) from error
         except Indefinite as error:
             raise Unanswered(f"{self._name} does not answer as Redis does: {error}") from error
-        if isinstance(answer, list):
-            return answer
-        code = str(answer).partition(" ")[0]
+        if isinstance(reply, list):
+            return reply
+        code = str(reply).partition(" ")[0]
         if code in _LOGIN:
-            raise Misconfigured(f"{self._name} {_LOGIN[code]} ({answer})")
-        if "unknown command" in str(answer):
-            raise Misconfigured(f"{self._name} is not Redis 6.2 or later: {answer}")
-        raise NotSent(f"{self._name} refuses {command[0]}: {answer}")
+            raise Misconfigured(f"{self._name} {_LOGIN[code]} ({reply})")
+        if "unknown command" in str(reply):
+            raise Misconfigured(f"{self._name} is not Redis 6.2 or later: {reply}")
+        raise NotSent(f"{self._name} refuses {command[0]}: {reply}")
 
 
 def _is_replica(role: Any) -> bool:
-    """`role` is a reply to ROLE."""
+    """Returns whether a reply to ROLE says that the server is a replica."""
     return isinstance(role, list) and role[0] == b"slave"
 
 
 class Primary:
-    """A `Guide` that follows the primary reported by the client's home member.
+    """A `MemberSelector` that follows the primary reported by the client's home member.
 
-    Where nobody answers at home, it is whom it was before.
+    While the home member does not reply, it keeps the primary that it last knew.
     """
 
     def __init__(
@@ -195,7 +196,7 @@ class Primary:
             self._connections.popitem()[1].close()
 
     def _role_of(self, member: PeerAddress) -> list[Any] | None:
-        """Its reply to ROLE; None if it gives none."""
+        """Returns the member's reply to ROLE; None if it gives none."""
         try:
             if member not in self._connections:
                 self._connections[member] = self._connect(member, self._timeout_s)
@@ -207,17 +208,22 @@ class Primary:
         return role if isinstance(role, list) else None
 
     def _primary_of(self, replica: PeerAddress, role: list[Any]) -> PeerAddress:
-        """The replica itself if no primary is found: operations are refused there."""
+        """Returns the primary of a replica.
+
+        If none is found it returns the replica, where operations are refused.
+        """
         _, host, port, link, *_ = role
         named = self._resolve(host, port)
         if named is not None and not _is_replica(self._role_of(named)):
             return named
         # Of several primaries, the replica's own is the one that lists it.
-        primaries = []
+        primaries: list[PeerAddress] = []
         for member in dict.fromkeys((self._found, *self._members)):
-            its_role = None if member in (replica, named) else self._role_of(member)
-            if its_role is not None and its_role[0] == b"master":
-                listed = {(at.decode(), int(its_port)) for at, its_port, _ in its_role[2]}
+            member_role = None if member in (replica, named) else self._role_of(member)
+            if member_role is not None and member_role[0] == b"master":
+                listed = {
+                    (address.decode(), int(replica_port)) for address, replica_port, _ in member_role[2]
+                }
                 if link != b"connected" or (current(replica.host), replica.client_port) in listed:
                     return member
                 primaries.append(member)
@@ -232,12 +238,20 @@ class Primary:
 
 
 def member_named(host: str, port: int, members: Sequence[PeerAddress]) -> PeerAddress | None:
-    """The member that others know under this host name or address, None where it is none of the load's."""
-    there = {at: member for member in members if member.client_port == port and (at := current(member.host))}
-    if host in there:
-        return there[host]
-    wanted = _addresses(host)
-    return next((member for at, member in there.items() if wanted & _addresses(at)), None)
+    """Returns the member that others know under this host name or address; None if it is not one of the
+    load's.
+    """
+    by_address = {
+        address: member
+        for member in members
+        if member.client_port == port and (address := current(member.host))
+    }
+    if host in by_address:
+        return by_address[host]
+    host_addresses = _addresses(host)
+    return next(
+        (member for address, member in by_address.items() if host_addresses & _addresses(address)), None
+    )
 
 
 def _addresses(host: str) -> set[Any]:

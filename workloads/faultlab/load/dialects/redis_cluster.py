@@ -4,7 +4,7 @@ Each client routes by the slot map of its home member. So where a primary is cut
 its side stay with it, and the others go on with the replica that was promoted. Nobody sends to a server that
 is not among the load's members.
 
-Error replies are definite, as with a plain Redis. What met `MOVED` or `TRYAGAIN` is sent again, and `ASK` is
+Error replies are definite, as with a plain Redis. After `MOVED` or `TRYAGAIN` a command is resent; `ASK` is
 followed at once. `CLUSTERDOWN` is a failure: it is the outage that a run measures.
 """
 
@@ -46,7 +46,10 @@ def slot_of(key: str) -> int:
 
 
 def _member_at(host: str, port: int, members: tuple[PeerAddress, ...], says: str) -> PeerAddress | None:
-    """An empty `host` means that of the member who `says` so."""
+    """Returns the member at an address that a node announced.
+
+    An empty `host` means the announcing node's own.
+    """
     valid_for = (time.monotonic() // redis.RESOLVE_EVERY_S, *(current(member.host) for member in members))
     return _resolved(host or current(says) or says, port, members, valid_for)
 
@@ -55,7 +58,9 @@ def _member_at(host: str, port: int, members: tuple[PeerAddress, ...], says: str
 def _resolved(
     host: str, port: int, members: tuple[PeerAddress, ...], _valid_for: object
 ) -> PeerAddress | None:
-    """Nodes may announce host names, and looking one up can take seconds."""
+    """Caches the lookup until `_valid_for` changes: nodes may announce host names, and resolving one can take
+    seconds.
+    """
     return redis.member_named(host, port, members)
 
 
@@ -72,13 +77,13 @@ class Connection(redis.Connection):
         login: Login | None = None,
         tls: Tls | None = None,
     ) -> None:
-        """Raises NotSent."""
+        """Connects to one node and logs in. Raises NotSent."""
         super().__init__(member, timeout_s, login, tls)
         self._host, self._members = member.host, members
         self._open = partial(Connection, members=members, login=login, tls=tls)
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Has at most one node run `command`; raises ClientError, and then the connection is shut."""
+        """Runs `command` on at most one node. Raises ClientError, after closing the connection."""
         deadline = time.monotonic() + timeout_s
         reply = super().request(command, timeout_s)
         if not isinstance(reply.value, hiredis.ReplyError):
@@ -116,7 +121,7 @@ def _left_s(deadline: float) -> float:
 
 
 class SlotMap:
-    """One client's `Router`. It keeps the last map while nobody answers."""
+    """One client's `KeyRouter`. It keeps the last map while no member replies."""
 
     def __init__(
         self,
@@ -157,8 +162,8 @@ class SlotMap:
     def owner(self, key: str, home: PeerAddress) -> PeerAddress:
         """Returns the primary of the key's slot, or `home`, which redirects or says what is wrong."""
         slot = slot_of(key)
-        place = bisect_right(self._ranges, slot, key=lambda each: each[0])
-        _, last, primary = self._ranges[place - 1] if place else (0, -1, None)
+        index = bisect_right(self._ranges, slot, key=lambda slot_range: slot_range[0])
+        _, last, primary = self._ranges[index - 1] if index else (0, -1, None)
         return primary if primary is not None and slot <= last else home
 
     def close(self) -> None:
@@ -172,7 +177,7 @@ class SlotMap:
                 (first, last, _member_at(host.decode() if host else "", port, self._members, source.host))
                 for first, last, (host, port, *_), *_ in slots
             )
-            self._ranges = sorted(ranges, key=lambda each: each[0])
+            self._ranges = sorted(ranges, key=lambda slot_range: slot_range[0])
 
 
 def _connecting(config: LoadConfig, login: Login | None) -> Connect:

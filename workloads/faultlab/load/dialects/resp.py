@@ -36,16 +36,16 @@ class RespConnection(TcpConnection):
         return self._answer(deadline)
 
     def pipeline(self, commands: Sequence[tuple[str, ...]], deadline: float) -> list[Any]:
-        """Like `exchange`, for several commands that leave together."""
+        """Like `exchange`, for several commands that are sent together."""
         self.send(b"".join(map(hiredis.pack_command, commands)), deadline)
         return [self._answer(deadline) for _ in commands]
 
     def _answer(self, deadline: float) -> Any:
         received = b""
         try:
-            while (answer := self._reader.gets()) is False:
+            while (reply := self._reader.gets()) is False:
                 received = self.receive(deadline)
                 self._reader.feed(received)
         except hiredis.ProtocolError as error:
             raise NotResp(received[:40], error) from error
-        return answer
+        return reply

@@ -1,9 +1,9 @@
-"""A sharded store: its nodes speak as the lab's own store does, each for the whole store, without sessions.
+"""A sharded store: each node speaks the protocol of the lab's own store for all keys, without sessions.
 
-A write whose outcome is unknown stays so. What a shard refused because it has moved, or has no leader just
-then, certainly did not happen, and is sent again: the load is to see the store as its clients do, who do the
-same. What was refused for want of capacity (`-BUSY`) is not: it would be offered twice, and nobody could say
-how much of the load was served.
+An unknown outcome of a write stays unknown. A command that a shard refused because it has moved, or has no
+leader at that time, certainly did not happen and is sent again. The store's real clients do the same, and the
+load should see what they see. A command refused for lack of capacity (`-BUSY`) is not sent again: it would be
+offered twice, and nobody could tell how much of the load was served.
 """
 
 from typing import Final

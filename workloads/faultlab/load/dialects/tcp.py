@@ -13,7 +13,7 @@ from faultlab.load.dialects.wires import wire_of
 class TcpConnection:
     """A blocking connection, cooperative if gevent has patched sockets. Not for two users at once.
 
-    Deadlines are moments of `time.monotonic()`.
+    Deadlines are values of `time.monotonic()`.
     """
 
     def __init__(self, host: str, port: int, timeout_s: float, tls: Tls | None = None) -> None:
@@ -32,7 +32,7 @@ class TcpConnection:
             self._wire = secured(self._wire, tls, host, self.address, deadline)
 
     def send(self, data: bytes, deadline: float) -> None:
-        """Raises Indefinite where some of it may not have left."""
+        """Sends all of the data. Raises Indefinite if some of it may not have been sent."""
         try:
             self._wire.send(data, deadline)
         except OSError as error:

@@ -28,7 +28,7 @@ def tls_of(config: LoadConfig) -> Tls | None:
 
 
 def secured(wire: Wire, tls: Tls, host: str, address: str, deadline: float) -> Wire:
-    """Shakes hands with the server at `address`. Raises NotSent, and then the wire is closed."""
+    """Performs the TLS handshake with the server at `address`. Raises NotSent, after closing the wire."""
     import ssl
 
     try:

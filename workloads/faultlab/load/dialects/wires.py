@@ -1,11 +1,11 @@
 """Socket I/O, either blocking or yielding to other greenlets.
 
-Where gevent has patched sockets, each call on one makes a timer, asks twice and passes through half a dozen
-functions. That costs a client more than the operation that it is for. So a connection there keeps one watcher
-and one timer for its whole life.
+Once gevent has patched sockets, each call on a socket creates a timer, makes the system call twice and passes
+through half a dozen functions. That costs a client more than the operation itself. So under gevent a
+connection keeps one watcher and one timer for its whole life.
 
-Deadlines are moments of `time.monotonic()`. All raise OSError; TimeoutError once the deadline is over, and
-then the wire is unusable.
+Deadlines are values of `time.monotonic()`. Sending and receiving raise OSError. They raise TimeoutError once
+the deadline has passed, after which the wire is unusable.
 """
 
 import contextlib

@@ -10,9 +10,9 @@ Messages are lines of JSON. A request is `[method, arguments, timeout in seconds
 |---|---|
 | `["ok", result]` | it returned |
 | `["failed", text]` | it raised an error for which `failed` is true |
-| `["unknown", text]` | it raised another |
-| `["assertion", [place, message, text]]` | its own assertion failed, and nobody knows the outcome |
-| `["mistake", text]` | the client is wrong, and nobody knows the outcome |
+| `["unknown", text]` | it raised any other error |
+| `["assertion", [location, message, text]]` | its own assertion failed, and the outcome is unknown |
+| `["mistake", text]` | the client is wrong, and the outcome is unknown |
 
 The client's requirements may bring any package in another version. So the only one that this process imports
 is msgspec, and only to watch for files that were not sent.
@@ -51,7 +51,7 @@ class _Late(Exception):
 
 
 class Host:
-    """Serves the instances of one class."""
+    """Loads the user's `Client` class, and serves one instance of it for each connection from the load."""
 
     def __init__(self, file: Path, root: Path, misses: Callable[[], Any]) -> None:
         """`misses` returns the files that the client has asked for and that were not sent."""
@@ -81,19 +81,24 @@ class Host:
         if not _accepts(self._class, 0):
             raise Mistake("the lab calls Client() without arguments: connect in open(self, member, members)")
         for method, parameters in {**optional, **required}.items():
-            wanted = f"{method}({', '.join(['self', *parameters])})"
+            signature = f"{method}({', '.join(['self', *parameters])})"
             function = getattr(self._class, method, None)
             if not callable(function) or getattr(function, "__module__", "") == _BASE_CLASSES:
                 if method in required:
-                    raise Mistake(f"Client has no method {method}: write def {wanted}")
+                    raise Mistake(f"Client has no method {method}: write def {signature}")
                 continue
             has_self = inspect.isfunction(inspect.getattr_static(self._class, method))
             if not _accepts(function, has_self + len(parameters)):
-                raise Mistake(f"Client.{method} has other parameters than the lab passes: write def {wanted}")
+                raise Mistake(
+                    f"Client.{method} has other parameters than the lab passes: write def {signature}"
+                )
             self.methods.append(method)
 
     def accept(self, control: socket.socket) -> None:
-        """Returns when the load has closed the control socket."""
+        """Starts a thread for each socket that the load sends.
+
+        Returns when the load has closed the control socket.
+        """
         while files := socket.recv_fds(control, 1, 1)[1]:
             os.set_inheritable(files[0], False)
             connection = socket.socket(fileno=files[0])
@@ -133,10 +138,10 @@ class Host:
 
     def _call(self, client: Any, method: str, arguments: list[Any], timeout_s: float) -> Any:
         # The client may fill in the steps that it was given, and the result is compared with them.
-        given = [[list(step) for step in arguments[0]]] if method == "txn" else arguments
-        if method == "failed" and not arguments:  # The trial asks what it makes of a timeout.
-            given = [TimeoutError("timed out")]
-        result = getattr(client, method)(*given)
+        call_arguments = [[list(step) for step in arguments[0]]] if method == "txn" else arguments
+        if method == "failed" and not arguments:  # The trial checks how it classifies a timeout.
+            call_arguments = [TimeoutError("timed out")]
+        result = getattr(client, method)(*call_arguments)
         if inspect.isasyncgen(result) and method in ("read", "poll"):
             result = _listed(result)
         if inspect.isawaitable(result):
@@ -172,7 +177,7 @@ class Host:
         return "unknown", text
 
     def _find_assertion(self, method: str, error: BaseException) -> tuple[str, str, str] | None:
-        """Returns the place, message and description of the user's failed assertion, if this is one."""
+        """Returns the location, message and description of the user's failed assertion, if this is one."""
         if isinstance(error, BaseExceptionGroup):
             for inner_error in error.exceptions:
                 if assertion := self._find_assertion(method, inner_error):
@@ -180,35 +185,37 @@ class Host:
         code = failed_assertion(error, self._is_own)
         if code is None:
             return None
-        _, place = self._locate(error)
-        return place, _get_message(error) or f"`{code}` failed", self._describe(method, error)
+        _, location = self._locate(error)
+        return location, _get_message(error) or f"`{code}` failed", self._describe(method, error)
 
     def _locate(self, error: BaseException) -> tuple[str, str]:
-        """Returns the path and the place of the error's innermost line in the user's files, or empty ones."""
+        """Returns the path and the `file, line` text of the error's innermost line in the user's files, or
+        empty strings.
+        """
         frames = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]
         if isinstance(error, SyntaxError):
             frames.append((error.filename or "", error.lineno or 0))
-        own = [(name, line) for name, line in frames if self._is_own(name)]
-        if not own:
+        own_frames = [(name, line) for name, line in frames if self._is_own(name)]
+        if not own_frames:
             return "", ""
-        path, line = own[-1]
+        path, line = own_frames[-1]
         return path, f"{os.path.relpath(path, self._file.parent)}, line {line}"
 
     def _describe(self, during: str, error: BaseException) -> str:
         """Names the error and its innermost line in the user's files. Logs the first traceback of a kind."""
-        path, place = self._locate(error)
-        where = f" ({place})" if place else ""
+        path, location = self._locate(error)
+        where = f" ({location})" if location else ""
         kind = f"{type(error).__name__} in {during}{where}"
         if kind not in self._logged and len(self._logged) < MOST_TRACEBACKS:
             self._logged.add(kind)
             print("".join(traceback.format_exception(error)), end="", file=sys.stderr)
-        words = _get_message(error)
+        message = _get_message(error)
         if path and (package := _find_shadowed_package(error, path)):
             advice = f"rename the file, for example to my_{package}.py"
-            words = f"{package}.py hides the package {package}: {advice}"
+            message = f"{package}.py hides the package {package}: {advice}"
         elif isinstance(error, ModuleNotFoundError):
-            words += "; in a run, name its package in load.client.requirements, or send it with --include"
-        return f"{kind}: {words}".removesuffix(": ")
+            message += "; in a run, name its package in load.client.requirements, or send it with --include"
+        return f"{kind}: {message}".removesuffix(": ")
 
     def _is_own(self, file_name: str) -> bool:
         is_installed = "/site-packages/" in file_name or file_name.startswith(os.path.dirname(__file__))
@@ -234,7 +241,9 @@ def _get_message(error: BaseException) -> str:
 
 
 async def _outcome(result: Awaitable[Any]) -> tuple[Any, BaseException | None]:
-    """A SystemExit that left the task would end the loop for all clients."""
+    """Returns (result, None) or (None, error), because a SystemExit that left the task would end the loop for
+    all.
+    """
     try:
         return await result, None
     except BaseException as error:
@@ -246,6 +255,7 @@ async def _listed(values: Any) -> list[Any]:
 
 
 def _accepts(function: Any, arguments: int) -> bool:
+    """Returns whether the function can be called with this many positional arguments."""
     try:
         inspect.signature(function, follow_wrapped=False).bind(*[None] * arguments)
     except TypeError:
@@ -280,8 +290,8 @@ def main() -> None:
     control.setblocking(True)
     control.set_inheritable(False)
     with suppress(ValueError, OSError):  # Each call that hangs keeps its sockets.
-        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-        resource.setrlimit(resource.RLIMIT_NOFILE, (min(most, 65_536), most))
+        hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard_limit, 65_536), hard_limit))
     file, root = Path(settings["file"]), Path(settings["root"])
     misses = _watch_files(settings["leftBehind"], file, root)
     sys.path[:0] = settings["path"]

@@ -1,4 +1,7 @@
-"""Asks the client's `leader` at each member, again and again. The operator runs no code of a user's."""
+"""Polls the client's `leader` method at each member.
+
+The load does this because the operator runs no user code.
+"""
 
 import math
 import time
@@ -14,7 +17,7 @@ from faultlab.load.dialects.contract import ClientError, Connect
 INTERVAL_S: Final = 0.2
 AFTER_ERROR_S: Final = 0.5
 REMEMBERED_S: Final = 2.0
-"""One call that fails says nothing of the leader, so the answer before it counts for this long."""
+"""One failed call says nothing about the leader, so the previous reply counts for this long."""
 
 
 def member_named(answer: str, members: Sequence[PeerAddress]) -> str | None:
@@ -46,22 +49,27 @@ class Leaders:
         self._is_down = is_down
         self._answers: dict[str, tuple[str | None, float]] = {}
         self._ended_at = math.inf
-        """From then on the views stay as they were."""
+        """When polling ended. From then on the views stay as they were."""
 
     def views(self) -> dict[str, str | None]:
-        """See `LoadStatus.leaders`. Members that have not answered lately are left out."""
+        """Returns the leader that each member named; see `LoadStatus.leaders`.
+
+        Members without a recent reply are left out.
+        """
         oldest = min(time.monotonic(), self._ended_at) - REMEMBERED_S - self._timeout_s
-        return {member: leader for member, (leader, at) in self._answers.items() if at >= oldest}
+        return {
+            member: leader for member, (leader, replied_at) in self._answers.items() if replied_at >= oldest
+        }
 
     def watch(self, member: PeerAddress, goes_on: Callable[[], bool], sleep: Callable[[float], None]) -> None:
-        """Asks at one member for as long as `goes_on`."""
+        """Polls one member for as long as `should_continue` returns True."""
         while goes_on():
             with suppress(ClientError), closing(self._connect(member, self._timeout_s)) as connection:
                 while goes_on():
-                    answer = connection.request(("leader",), self._timeout_s).value
-                    if isinstance(answer, Exception):
+                    reply = connection.request(("leader",), self._timeout_s).value
+                    if isinstance(reply, Exception):
                         break
-                    leader = member_named(answer, self._members) if answer else None
+                    leader = member_named(reply, self._members) if reply else None
                     self._answers[addresses.pod_name(member)] = leader, time.monotonic()
                     sleep(INTERVAL_S)
             # What a member said before it crashed must not count as its view after the restart.

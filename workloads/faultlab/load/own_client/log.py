@@ -11,7 +11,7 @@ _CUT: Final = b"The log is full, and later lines are dropped.\n"
 
 
 class _BoundedFile(logging.Handler):
-    """All processes of a load append to one file, a record at a time."""
+    """A log handler with a size limit. All processes of a load append to its file, a record at a time."""
 
     def __init__(self, path: Path) -> None:
         super().__init__()

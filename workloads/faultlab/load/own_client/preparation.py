@@ -46,7 +46,10 @@ def problem_of(config: LoadConfig) -> str | None:
 
 
 def prepare(client: OwnClient, data_dir: Path) -> None:
-    """Works in the client's folder from now on, and masks all output. Raises Unusable."""
+    """Lays out the client's files and packages, changes into its folder, and masks all output.
+
+    Raises Unusable.
+    """
     code = client.code
     if problem := placeholder_problem(code):
         raise Unusable(problem.replace("locustfile", "client"))

@@ -32,7 +32,10 @@ IMPORT_TIMEOUT_S: Final = 60.0
 SILENT_S: Final = 5.0
 """A process that neither greets nor answers anybody for this long is stuck as a whole."""
 MOST_HANGING: Final = 300
-"""Calls that the load has given up, and that still have a thread. One more replaces the process."""
+"""The limit on calls that the load has given up, and that still have a thread.
+
+One more replaces the process.
+"""
 END_TIMEOUT_S: Final = 3.0
 LONGEST_ERROR: Final = 400
 LONGEST_LINE: Final = 65_536
@@ -53,12 +56,12 @@ class ClientCode(NamedTuple):
 
 
 def shortened(text: str) -> str:
-    """Returns a client's text on one line, without secrets."""
+    """Returns a client's text shortened to one line, with its secrets masked."""
     return " ".join(SECRETS.mask(text).encode(errors="replace").decode().split())[:LONGEST_ERROR]
 
 
 class _Lines:
-    """A socket that carries lines of JSON. Deadlines are moments of `time.monotonic()`."""
+    """A socket that carries lines of JSON. Deadlines are values of `time.monotonic()`."""
 
     def __init__(self, connection: socket.socket) -> None:
         self._wire = wire_of(connection)
@@ -67,13 +70,13 @@ class _Lines:
         self._wire.send(msgspec.json.encode(message) + b"\n", deadline)
 
     def receive(self, deadline: float) -> tuple[str, Any]:
-        """Raises OSError. Only one line is ever on its way."""
+        """Returns the next message's kind and value. Raises OSError. Only one line is ever in flight."""
         chunks = [b""]
         while not chunks[-1].endswith(b"\n"):
             chunks.append(self._wire.receive(1 << 16, deadline))
             if not chunks[-1]:
                 raise ConnectionError("the client's process ended")
-        # Unlike msgspec, Python's parser takes the half characters that an error's text may have.
+        # Unlike msgspec, Python's parser takes the lone surrogates that an error's text may have.
         kind, value = json.loads(b"".join(chunks))
         return kind, value
 
@@ -82,7 +85,10 @@ class _Lines:
 
 
 class ClientProcess:
-    """It works with threads, and with gevent's greenlets."""
+    """The child process that runs the user's client.
+
+    This class works with threads and with gevent's greenlets.
+    """
 
     def __init__(
         self, code: ClientCode, members: Sequence[PeerAddress], on_trouble: Callable[[ClientTrouble], None]
@@ -91,9 +97,9 @@ class ClientProcess:
         self.on_trouble = on_trouble
         self.on_assertion: Callable[[FailedAssertion], None] = lambda _: None
         self.methods: frozenset[str] = frozenset()
-        """Those that the client has; known after `start`."""
+        """The names of the methods that the client has; known after `start`."""
         self.connections: set[Connection] = set()
-        """The open ones."""
+        """The connections that are open."""
         self.misses: tuple[Miss, ...] = ()
         """The unsent files that the client had asked for when an instance of it was last made."""
         self.heard_at = 0.0
@@ -106,13 +112,15 @@ class ClientProcess:
     def start(self) -> None:
         """Starts the process, which imports the file. Raises Mistake."""
         code = self._code
-        control, theirs = socket.socketpair()
+        control, child_end = socket.socketpair()
         settings = {
-            "control": theirs.fileno(),
+            "control": child_end.fileno(),
             "file": str(code.file),
             "root": str(code.root),
             "leftBehind": code.left_behind,
-            "path": [os.path.abspath(each) for each in (str(code.file.parent), ".", *code.path) if each],
+            "path": [
+                os.path.abspath(folder) for folder in (str(code.file.parent), ".", *code.path) if folder
+            ],
             "required": {"open": ("member", "members"), **CLIENT_WORKLOADS[code.workload].methods},
             "optional": {
                 name: parameters
@@ -122,13 +130,13 @@ class ClientProcess:
         }
         # -P: the user's modules must not replace those that the process itself imports.
         command = [sys.executable, "-u", "-P", "-m", f"{__package__}.host", json.dumps(settings)]
-        with theirs:
+        with child_end:
             process = subprocess.Popen(
                 command,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
-                pass_fds=[theirs.fileno()],
+                pass_fds=[child_end.fileno()],
                 env=os.environ | {name: value for name, value in code.env.items() if name != "PYTHONPATH"},
             )
         self._output = threading.Thread(target=_log_output, args=(process.stdout,), daemon=True)
@@ -167,13 +175,13 @@ class ClientProcess:
         """Opens a new instance of the client. Raises NotSent."""
         # Drivers take longer to connect than to answer. This still fits `LoadConfig.longest_operation_s`.
         timeout_s = 3 * timeout_s + 2
-        own = host_port(addresses.to_dial(member.host), member.client_port)
-        hosts = ((addresses.current(each.host), each.client_port) for each in self._members)
-        everybody = [host_port(host, port) for host, port in hosts if host is not None]
+        own_address = host_port(addresses.to_dial(member.host), member.client_port)
+        hosts = ((addresses.current(peer.host), peer.client_port) for peer in self._members)
+        all_addresses = [host_port(host, port) for host, port in hosts if host is not None]
         deadline = time.monotonic() + timeout_s
         connection = self._greeted(deadline)
         try:
-            reply = connection.request(("open", own, everybody), timeout_s)
+            reply = connection.request(("open", own_address, all_addresses), timeout_s)
         except ClientError as error:
             raise NotSent(str(error)) from error
         if isinstance(reply.value, hiredis.ReplyError):
@@ -182,7 +190,7 @@ class ClientProcess:
         return connection
 
     def note_misses(self, misses: Any) -> None:
-        """Takes them in JSON's types."""
+        """Stores the missed files that the process reported, given in JSON's types."""
         self.misses = msgspec.convert(misses, tuple[Miss, ...])
 
     def ask_for_misses(self) -> None:
@@ -191,15 +199,19 @@ class ClientProcess:
             self._greeted(time.monotonic() + SILENT_S).close()
 
     def _greeted(self, deadline: float) -> "Connection":
+        """Opens a connection to the process and waits for its greeting. Raises NotSent.
+
+        It replaces a process that has crashed, is stuck, or has too many hanging calls.
+        """
         with self._replacing:
             process, control = self._process, self._control
         if process is None or control is None:
             raise NotSent("the client's process is not running")
-        ours, theirs = socket.socketpair()
-        connection = Connection(self, _Lines(ours))
+        parent_end, child_end = socket.socketpair()
+        connection = Connection(self, _Lines(parent_end))
         try:
-            with theirs:
-                socket.send_fds(control, [b"."], [theirs.fileno()])
+            with child_end:
+                socket.send_fds(control, [b"."], [child_end.fileno()])
             connection.wait_for_greeting(deadline)
         except OSError as error:
             connection.close()
@@ -218,7 +230,7 @@ class ClientProcess:
         return connection
 
     def _replace(self, process: "subprocess.Popen[bytes] | None", why: str) -> None:
-        """Does nothing if somebody else has replaced it already."""
+        """Restarts the process, unless another caller has already replaced it."""
         with self._replacing:
             if process is not self._process:
                 return
@@ -231,7 +243,7 @@ class ClientProcess:
 
 
 class Connection:
-    """One instance of the client: a `Connected`, whose commands are a method's name and its arguments."""
+    """One instance of the client: a `MemberConnection` whose commands are a method's name and arguments."""
 
     def __init__(self, process: ClientProcess, lines: _Lines) -> None:
         self._process, self._lines = process, lines
@@ -240,7 +252,7 @@ class Connection:
         process.connections.add(self)
 
     def wait_for_greeting(self, deadline: float) -> None:
-        """Raises OSError."""
+        """Reads the process's greeting, which updates `hanging` and the missed files. Raises OSError."""
         _, (clients, misses) = self._lines.receive(deadline)
         self.hanging = clients - len(self._process.connections)
         self._process.note_misses(misses)
@@ -261,8 +273,8 @@ class Connection:
         if kind == "ok":
             return Reply(value)
         if kind == "assertion":
-            place, message, text = map(shortened, value)
-            self._process.on_assertion(FailedAssertion(method, place, message, text))
+            location, message, text = map(shortened, value)
+            self._process.on_assertion(FailedAssertion(method, location, message, text))
         else:
             text = shortened(value)
         if kind == "failed":
@@ -273,7 +285,7 @@ class Connection:
         raise Indefinite(text)
 
     def close(self) -> None:
-        """The client's own `close` is called once its current call has returned."""
+        """Closes the connection. The client's own `close` is called once its current call has returned."""
         if self in self._process.connections:
             self._process.connections.remove(self)
             self._lines.close()

@@ -9,11 +9,16 @@ from typing import Any, Final
 from faultlab.intervals import Intervals
 
 LONGEST_TEXT: Final = 8000
-"""Characters. The load masks a text before it shortens it further, since half a secret is not recognised."""
+"""The limit in characters.
+
+The load masks a text before it shortens it further, since half a secret is not recognised.
+"""
 MOST_POLLED: Final = 1000
-"""A poll may stop early, so the history needs no more of one."""
+"""A poll may stop early, so the history needs no more messages of one poll than this."""
 _METHODS_OF_FUTURES: Final = ("add_done_callback", "add_callback", "addCallback", "rawlink", "wait")
-"""Those of Python, Kafka's and Cassandra's drivers, Twisted, gevent and kazoo, and of thread pools."""
+"""The methods that identify a future: Python's, Kafka's and Cassandra's drivers', Twisted's, gevent's,
+kazoo's and thread pools'.
+"""
 
 
 class Mistake(Exception):
@@ -21,7 +26,10 @@ class Mistake(Exception):
 
 
 def checked(method: str, arguments: list[Any], result: Any) -> Any:
-    """Raises Mistake, and whatever a generator of the client's raises."""
+    """Validates what a client's method returned, and converts it to JSON's types.
+
+    Raises `ClientContractError`, and whatever a generator of the client's raises.
+    """
     if method in ("add", "put", "enqueue"):
         _check_acknowledgement(method, result)
     convert = _RESULTS.get(method)
@@ -34,7 +42,9 @@ def _wrong(method: str, wanted: str, found: Any) -> Mistake:
 
 
 def _check_acknowledgement(method: str, result: Any) -> None:
-    """Returning means that the store has acknowledged the write. These results say otherwise."""
+    """Raises `ClientContractError` if a write's result, such as False or a future, shows that it is not
+    acknowledged.
+    """
     if result is None:
         return
     if result is False:
@@ -74,7 +84,7 @@ def _read(result: Any) -> dict[str, Any]:
     values.sort()
     distinct, repeated = Intervals.of(values), Intervals()
     if len(distinct) < len(values):
-        repeated = Intervals.of(one for one, other in pairwise(values) if one == other)
+        repeated = Intervals.of(value for value, following in pairwise(values) if value == following)
     return {"ranges": distinct.ranges(), "repeated": repeated.ranges()}
 
 
@@ -89,30 +99,33 @@ def _cas(result: Any, *_: Any) -> bool:
 
 
 def _send(result: Any, *_: Any) -> int:
-    wanted = "the message's offset, an int of at least 0"
-    offset = _integer("send", wanted, result)
+    expected = "the message's offset, an int of at least 0"
+    offset = _integer("send", expected, result)
     if offset < 0:
-        raise _wrong("send", wanted, result)
+        raise _wrong("send", expected, result)
     return offset
 
 
 def _poll(result: Any, *_: Any) -> list[list[int]]:
-    wanted = "a list of (offset, value), each an int"
-    pairs = islice(_items("poll", wanted, result), MOST_POLLED)
-    return [[_integer("poll", wanted, field) for field in _fields("poll", wanted, pair, 2)] for pair in pairs]
+    expected = "a list of (offset, value), each an int"
+    messages: list[list[int]] = []
+    for pair in islice(_items("poll", expected, result), MOST_POLLED):
+        fields = _fields("poll", expected, pair, 2)
+        messages.append([_integer("poll", expected, field) for field in fields])
+    return messages
 
 
 def _txn(result: Any, steps: list[list[Any]]) -> list[list[Any]]:
-    wanted = "the steps that it was given, with a list of int in place of each None"
-    done = [_fields("txn", wanted, step, 3) for step in _fields("txn", wanted, result, len(steps))]
-    for asked, step in zip(steps, done, strict=True):
-        if step[:2] != asked[:2] or (asked[0] == "append" and step[2] != asked[2]):
-            raise _wrong("txn", wanted, step)
-        if asked[0] == "r":
-            values = () if step[2] is None else _items("txn", wanted, step[2])
-            step[2] = [_integer("txn", wanted, value) for value in values]
+    expected = "the steps that it was given, with a list of int in place of each None"
+    done = [_fields("txn", expected, step, 3) for step in _fields("txn", expected, result, len(steps))]
+    for requested, step in zip(steps, done, strict=True):
+        if step[:2] != requested[:2] or (requested[0] == "append" and step[2] != requested[2]):
+            raise _wrong("txn", expected, step)
+        if requested[0] == "r":
+            values = () if step[2] is None else _items("txn", expected, step[2])
+            step[2] = [_integer("txn", expected, value) for value in values]
         else:
-            step[2] = asked[2]
+            step[2] = requested[2]
     return done
 
 
@@ -133,4 +146,4 @@ _RESULTS: Final[Mapping[str, Callable[..., Any]]] = {
     "leader": _leader,
     "failed": lambda result, *_: bool(result),
 }
-"""What the other methods return is ignored."""
+"""The converters by method. The results of other methods are ignored."""

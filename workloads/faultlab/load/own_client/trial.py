@@ -37,7 +37,7 @@ class _Wrong(Exception):
 
 
 class _Lags(_Wrong):
-    """The answer may yet come right."""
+    """A read does not show the client's write, but a later read may."""
 
 
 class _Attempt:
@@ -51,27 +51,30 @@ class _Attempt:
         patience_s: float,
         deadline: float,
     ) -> None:
-        """Raises ClientError."""
+        """Opens a client at the member. Raises ClientError."""
         self._process, self._member = process, member
         self._timeout_s, self._patience_s = timeout_s, patience_s
         self._connection = process.connect(member, timeout_s)
         self.deadline = deadline
-        """That of the whole trial."""
+        """The deadline of the whole trial."""
         self.methods = process.methods
         name = uuid.uuid4().hex[:8]
         self.key, self.other_key = f"{name}-trial0", f"{name}-trial1"
         self.values = count(first_value(name) + 1)
-        """For a set or a queue. Small numbers will do under a key."""
+        """Unused values for a set or a queue. Under a key of its own, small numbers will do."""
 
     def call(self, method: str, *arguments: Any, timeout_s: float = 0.0) -> Any:
-        """Raises ClientError."""
+        """Calls one of the client's methods and returns its result. Raises ClientError."""
         result = self._connection.request((method, *arguments), max(timeout_s, self._timeout_s)).value
         if isinstance(result, Exception):
             raise ClientError(str(result))
         return result
 
     def forget(self) -> None:
-        """Goes on in a new process, which knows only what the store has. Raises ClientError and Mistake."""
+        """Continues in a new process, which knows only what the store has.
+
+        Raises ClientError and `ClientContractError`.
+        """
         self.close()
         self._process.stop()
         self._process.start()
@@ -81,7 +84,7 @@ class _Attempt:
         self._connection.close()
 
     def patiently(self, otherwise: str) -> Iterator[None]:
-        """Yields for as long as a read may lag, and then raises _Lags."""
+        """Yields once per try while a read may lag, and then raises `_LaggingRead` with the message."""
         until = min(time.monotonic() + self._patience_s, self.deadline)
         yield
         while time.monotonic() < until:
@@ -126,12 +129,12 @@ def _try_register(attempt: _Attempt) -> None:
 
 def _try_queue(attempt: _Attempt) -> None:
     # Two, because a consumer that takes a batch and returns one message drops the others.
-    wanted = {next(attempt.values), next(attempt.values)}
-    for value in sorted(wanted):
+    enqueued = {next(attempt.values), next(attempt.values)}
+    for value in sorted(enqueued):
         attempt.call("enqueue", value)
     attempt.forget()
     taken: list[int] = []
-    for _ in attempt.patiently(f"dequeue misses the client's own writes, enqueue of {sorted(wanted)}"):
+    for _ in attempt.patiently(f"dequeue misses the client's own writes, enqueue of {sorted(enqueued)}"):
         previous = None
         repeats = 0
         while (found := attempt.call("dequeue")) is not None:
@@ -139,10 +142,10 @@ def _try_queue(attempt: _Attempt) -> None:
             if repeats > MOST_REDELIVERIES:
                 raise _Wrong(f"dequeue returns {found} again and again: remove or acknowledge the message")
             previous = found
-            taken += [found] if found in wanted else []
+            taken += [found] if found in enqueued else []
             if time.monotonic() > attempt.deadline:
                 raise _Wrong("dequeue never returns None: empty the queue, or return None when it is empty")
-        if wanted.issubset(taken):
+        if enqueued.issubset(taken):
             return
 
 
@@ -169,11 +172,13 @@ def _try_transactions(attempt: _Attempt) -> None:
     attempt.call("txn", [["append", key, 1]])
     attempt.forget()
     for _ in attempt.patiently(f"txn misses the client's own appends to {key!r}"):
-        own, untouched = (step[2] for step in attempt.call("txn", [["r", key, None], ["r", other, None]]))
-        if {1, 2} <= set(own):
+        appended, untouched = (
+            step[2] for step in attempt.call("txn", [["r", key, None], ["r", other, None]])
+        )
+        if {1, 2} <= set(appended):
             break
-    if own != [2, 1] or untouched:
-        raise _Wrong(f"txn must read the lists [2, 1] and [], and read {own[:5]} and {untouched[:5]}")
+    if appended != [2, 1] or untouched:
+        raise _Wrong(f"txn must read the lists [2, 1] and [], and read {appended[:5]} and {untouched[:5]}")
     steps = attempt.call("txn", [["append", key, 3], ["r", key, None]])
     if steps[1][2][-1:] != [3]:
         raise _Wrong("a read in txn misses the append before it in the same transaction")
@@ -189,7 +194,7 @@ _ROUND_TRIPS: Final[Mapping[str, Callable[[_Attempt], None]]] = {
 
 
 class Trial:
-    """Runs once, on a process that has started."""
+    """Sets the store up and checks that the client works. It runs once, on a process that has started."""
 
     def __init__(
         self, process: ClientProcess, members: Sequence[PeerAddress], *, timeout_s: float, limit_s: float
@@ -201,9 +206,9 @@ class Trial:
         self._trouble = ""
 
     def run(self, workload: str) -> None:
-        """Raises Mistake, which says what does not work."""
+        """Runs the trial. Raises `ClientContractError`, which says what does not work."""
         process = self._process
-        others, process.on_trouble = process.on_trouble, self._note
+        previous_handler, process.on_trouble = process.on_trouble, self._note
         try:
             if "setup" in process.methods:
                 self._repeat("setup", lambda attempt: attempt.call("setup", timeout_s=self._limit_s / 2))
@@ -213,7 +218,7 @@ class Trial:
             if "leader" in process.methods:
                 self._repeat("leader", self._try_leader)
         finally:
-            process.on_trouble = others
+            process.on_trouble = previous_handler
 
     def _note(self, trouble: ClientTrouble) -> None:
         restart = f"the client's process had to be restarted, because {trouble.message}"
@@ -238,18 +243,22 @@ class Trial:
         return False
 
     def _repeat(self, what: str, step: Callable[[_Attempt], object]) -> None:
-        patience_s, wrong = FIRST_PATIENCE_S, ""
+        """Runs a step at one member after another until it succeeds.
+
+        Raises `ClientContractError` at the deadline.
+        """
+        max_lag_s, wrong_result = FIRST_PATIENCE_S, ""
         errors: dict[str, str] = {}
         for member in cycle(self._members):
             try:
-                attempt = _Attempt(self._process, member, self._timeout_s, patience_s, self._deadline)
+                attempt = _Attempt(self._process, member, self._timeout_s, max_lag_s, self._deadline)
                 with closing(attempt):
                     step(attempt)
             except _Lags as error:
-                wrong = f"{shortened(str(error))} (it was asked in a new process)"
-                patience_s *= 2
+                wrong_result = f"{shortened(str(error))} (it was asked in a new process)"
+                max_lag_s *= 2
             except _Wrong as error:
-                wrong = shortened(str(error))
+                wrong_result = shortened(str(error))
             except ClientError as error:
                 if errors.get(member.name) != str(error):
                     log.info("%s does not work yet at %s: %s", what, pod_name(member), error)
@@ -262,7 +271,7 @@ class Trial:
                 raise Mistake(self._trouble)
             if time.monotonic() + PAUSE_S >= self._deadline:
                 reasons = "; ".join(list(dict.fromkeys(errors.values()))[:3])
-                raise Mistake(wrong or f"{what} did not succeed within {self._limit_s:g} s: {reasons}")
+                raise Mistake(wrong_result or f"{what} did not succeed within {self._limit_s:g} s: {reasons}")
             time.sleep(PAUSE_S)
 
 

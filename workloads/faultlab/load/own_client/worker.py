@@ -45,14 +45,17 @@ log = logging.getLogger("faultlab.load")
 
 WAIT_S: Final = 0.05
 MOST_TROUBLES: Final = 20
-"""So many are recorded. The load gives up after as many restarts."""
+"""The most problems with the client that are recorded. The load gives up after as many restarts."""
 MAX_FAILED_ASSERTIONS: Final = 1000
 """The number of failed assertions that one process records. Later ones are only unknown operations."""
 PORT_TIMEOUT_S: Final = 2.0
 
 
 class OwnClientWorker(Worker):
-    """Its phase is `starting` until worker 0 has set the store up and tried the client."""
+    """A worker for a user's own client.
+
+    Its phase is `starting` until worker 0 has set up the store and tried the client.
+    """
 
     def __init__(
         self,
@@ -69,11 +72,16 @@ class OwnClientWorker(Worker):
         self._own = config.own_client
         code, source = self._own.code, working_copy(self._own.code, Path(config.data_dir))
         path = [*code.env.get("PYTHONPATH", "").split(":"), *PACKAGES]
-        own = ClientCode(source.file, source.root, self._own.workload, path, code.env, code.left_behind or "")
-        self._process = self._serving = ClientProcess(own, config.members, self._note_trouble)
-        self._reader = ClientProcess(own, config.members, self._note_trouble)
-        """For the final reads. It has none of the caches that the client may have filled during the load."""
-        dialect = Dialect((), lambda _config, _login: self._open)
+        client_code = ClientCode(
+            source.file, source.root, self._own.workload, path, code.env, code.left_behind or ""
+        )
+        self._process = self._serving = ClientProcess(client_code, config.members, self._note_trouble)
+        self._reader = ClientProcess(client_code, config.members, self._note_trouble)
+        """The process for the final reads.
+
+        It has none of the caches that the client may have filled during the load.
+        """
+        driver = Dialect((), lambda _config, _login: self._open)
         super().__init__(
             config,
             number=number,
@@ -82,7 +90,7 @@ class OwnClientWorker(Worker):
             sleep=sleep,
             clock=clock,
             together=together,
-            dialect=dialect,
+            dialect=driver,
         )
         self._is_set_up = False
         self._leaders: Leaders | None = None
@@ -96,7 +104,7 @@ class OwnClientWorker(Worker):
         return None if self._leaders is None else self._leaders.views()
 
     def new_client(self) -> Client:
-        """Waits for the setup."""
+        """Returns a new client, after waiting for the setup."""
         while not self._is_set_up and self.phase == "starting":
             self._sleep(WAIT_S)
         return super().new_client()
@@ -111,15 +119,15 @@ class OwnClientWorker(Worker):
         return self._serving.connect(member, timeout_s)
 
     def _set_up(self) -> None:
-        config, own = self._config, self._own
+        config, own_client = self._config, self._own
         marker = Path(config.data_dir) / f"set-up-{self.start_ns}"
         try:
             self._process.start()
             self._mixture = self._mixture_for_the_client()
             if self._number == 0:
-                limit_s = own.setup_timeout_ms / 1000
+                limit_s = own_client.setup_timeout_ms / 1000
                 trial = Trial(self._process, config.members, timeout_s=self._timeout_s, limit_s=limit_s)
-                trial.run(own.workload)
+                trial.run(own_client.workload)
                 self._watch_leaders()
                 marker.touch()
         except Mistake as mistake:
@@ -131,16 +139,19 @@ class OwnClientWorker(Worker):
         self._is_set_up = True
 
     def _mixture_for_the_client(self) -> Mixture:
-        """Raises Mistake."""
-        config, own = self._config, self._own
-        weights = dict(own.weights or CLIENT_WORKLOADS[own.workload].weights)
+        """Builds the mix of operations.
+
+        Raises `ClientContractError` if it needs a `cas` that the client lacks.
+        """
+        config, own_client = self._config, self._own
+        weights = dict(own_client.weights or CLIENT_WORKLOADS[own_client.workload].weights)
         if weights.get("cas") and "cas" not in self._process.methods:
-            if own.weights:
+            if own_client.weights:
                 raise Mistake(
                     "the mix has cas, but Client has no method cas: write def cas(self, key, old, new)"
                 )
             weights["write"] += weights.pop("cas")
-        first = first_value(config.key_prefix) if own.workload in ("set", "queue") else 0
+        first = first_value(config.key_prefix) if own_client.workload in ("set", "queue") else 0
         return Mixture(
             weights,
             config.keys,
@@ -148,7 +159,7 @@ class OwnClientWorker(Worker):
             worker=self._number,
             workers=config.workers,
             prefix=config.key_prefix,
-            sole=workload_for(own.workload, first),
+            sole=workload_for(own_client.workload, first),
             numbers_from=first,
         )
 
@@ -161,7 +172,10 @@ class OwnClientWorker(Worker):
             threading.Thread(target=self._leaders.watch, args=arguments, daemon=True).start()
 
     def _wants_leaders(self) -> bool:
-        """While a queue is drained no other client may be open: as a consumer, it could hold messages."""
+        """Returns whether to keep polling for leaders.
+
+        Not while a queue is drained: another consumer could hold messages.
+        """
         is_draining_a_queue = self._own.workload == "queue" and self.drained
         return self.phase not in ("finished", "failed") and not is_draining_a_queue
 
@@ -190,11 +204,11 @@ class OwnClientWorker(Worker):
     def _final_read(self) -> None:
         if not self._is_set_up:
             return
-        config, own = self._config, self._own
-        audit = AUDITS[own.workload](stream_operations(self._events_so_far()))
+        config, own_client = self._config, self._own
+        audit = AUDITS[own_client.workload](stream_operations(self._events_so_far()))
         self._hand_over_to_the_reader()
         self._sleep(config.quiet_ms / 1000)
-        limit_s = own.final_read_timeout_ms / 1000
+        limit_s = own_client.final_read_timeout_ms / 1000
         timeout_s = max(self._timeout_s, limit_s / PARTS)
         members = {addresses.pod_name(member): member for member in config.members}
         clients = {name: self._client(member, timeout_s=timeout_s) for name, member in members.items()}
@@ -222,7 +236,10 @@ class OwnClientWorker(Worker):
 
 
 def _note_if_down(member: PeerAddress, down: list[str]) -> None:
-    """A member that is up may refuse reads by design, as a secondary does. One that is down may have data."""
+    """Adds the member's pod to `down` if its port is closed.
+
+    A member that is up may refuse reads by design, as a secondary does. One that is down may have data.
+    """
     if _is_down(member):
         down.append(addresses.pod_name(member))
 

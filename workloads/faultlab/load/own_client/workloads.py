@@ -25,11 +25,11 @@ _ALL_RUNS: Final = range(10**15, 9 * 10**15)
 SET_READ_TIMEOUT_S: Final = 5.0
 """Reading a whole set takes longer than other operations."""
 MOST_RANGES: Final = 100_000
-"""Of one read, which must fit into one event of a history."""
+"""The most ranges in one read of a set, which must fit into one event of a history."""
 
 
 def first_value(key_prefix: str) -> int:
-    """Returns where the block of a run's values begins, given what names its keys."""
+    """Returns where the block of a run's values begins, derived from the run's key prefix."""
     blocks = _ALL_RUNS[::RUN_VALUES]
     return blocks[int.from_bytes(hashlib.sha256(key_prefix.encode()).digest()[:8]) % len(blocks)]
 
@@ -55,7 +55,7 @@ class Sets:
             channel.request(("add", operation.value), timeout_s)
             return Answer("ok", operation.value)
         reply = channel.request(("read",), max(timeout_s, SET_READ_TIMEOUT_S))
-        values, repeated = (Intervals(reply[part]) - self._ignored for part in ("ranges", "repeated"))
+        values, repeated = (Intervals(reply[field]) - self._ignored for field in ("ranges", "repeated"))
         read = SetRead(count=len(values), ranges=values.ranges(), repeated=repeated.ranges())
         if len(read["ranges"]) + len(read["repeated"]) > MOST_RANGES:
             return Answer("info", error=f"the set has more than {MOST_RANGES:,} gaps: use a shorter run")
@@ -116,7 +116,10 @@ def poll_from(key: str, offset: int) -> Invocation:
 
 
 class ClientRegisters(Registers):
-    """Draws as for the lab's own clients, whose histories have values as text."""
+    """The register workload for a user's client.
+
+    It draws as for the lab's own clients, with values as text.
+    """
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
         f, key, value, _ = operation
@@ -134,12 +137,12 @@ class ClientRegisters(Registers):
 
 
 class ClientTransactions(ListTransactions):
-    """Likewise. The client gets a whole transaction in one call."""
+    """The list-append workload for a user's client, which gets a whole transaction in one call."""
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
         steps = operation.value or [["r", key, None] for key in self._lists(operation.key)]
-        asked = [[f, key, None if value is None else int(value)] for f, key, value in steps]
-        done = channel.request(("txn", asked), timeout_s)
+        requested = [[f, key, None if value is None else int(value)] for f, key, value in steps]
+        done = channel.request(("txn", requested), timeout_s)
         return Answer("ok", [[f, key, _as_text(value)] for f, key, value in done])
 
 
@@ -148,12 +151,14 @@ def _as_text(value: Any) -> Any:
 
 
 def workload_for(name: str, first: int) -> Callable[[Keyspace, random.Random], SoleWorkload]:
-    """`first` is the run's `first_value`."""
+    """Returns the constructor of the workload with this name. `first` is the run's `first_value`."""
     makers: Mapping[str, Callable[[Keyspace, random.Random], SoleWorkload]] = {
         "set": lambda keyspace, _: Sets(keyspace, first),
         "queue": lambda keyspace, _: Queues(keyspace, first),
         "log": lambda keyspace, _: Logs(keyspace),
         "register": lambda keyspace, _: ClientRegisters(keyspace),
-        "list-append": lambda keyspace, chance: ClientTransactions(keyspace, TransactionSettings(), chance),
+        "list-append": lambda keyspace, generator: ClientTransactions(
+            keyspace, TransactionSettings(), generator
+        ),
     }
     return makers[name]

@@ -23,7 +23,7 @@ HELPER_PREFIX: Final = "assert"
 
 @cache
 def nodes_of(file: str) -> tuple[ast.AST, ...]:
-    """All nodes of the file's syntax tree; none if it cannot be parsed."""
+    """Returns all nodes of the file's syntax tree; none if it cannot be parsed."""
     try:
         return tuple(ast.walk(ast.parse(Path(file).read_bytes())))
     except (OSError, SyntaxError, ValueError, RecursionError):
@@ -32,16 +32,16 @@ def nodes_of(file: str) -> tuple[ast.AST, ...]:
 
 @cache
 def assertions_in(file: str) -> dict[int, str]:
-    """Returns the code of each assertion, for each of its lines."""
-    found: dict[int, str] = {}
+    """Maps each line of each assertion in the file to that assertion's code."""
+    code_by_line: dict[int, str] = {}
     for node in nodes_of(file):
         if isinstance(node, ast.If) and any(map(_always_fails, node.body)):
             # `if lost: raise AssertionError` passes without getting to its second line.
-            found[node.test.lineno] = f"if {ast.unparse(node.test)}"
+            code_by_line[node.test.lineno] = f"if {ast.unparse(node.test)}"
         elif isinstance(node, ast.stmt) and _is_assertion(node):
             for line in range(node.lineno, (node.end_lineno or node.lineno) + 1):
-                found[line] = ast.unparse(node)
-    return found
+                code_by_line[line] = ast.unparse(node)
+    return code_by_line
 
 
 @cache
@@ -49,7 +49,7 @@ def assertion_at(file: str, line: int) -> int:
     """Returns the first line of the assertion that has this line, or else the line itself."""
     for node in nodes_of(file):  # An `if` comes before the statements in it.
         if isinstance(node, ast.If) and any(
-            _always_fails(each) and _has_line(each, line) for each in node.body
+            _always_fails(statement) and _has_line(statement, line) for statement in node.body
         ):
             return node.test.lineno
         if isinstance(node, ast.stmt) and _is_assertion(node) and _has_line(node, line):
@@ -59,13 +59,12 @@ def assertion_at(file: str, line: int) -> int:
 
 @cache
 def tuple_assertions(file: str) -> frozenset[int]:
-    """The lines of assertions like `assert (total == 3, "lost")`, which cannot fail."""
-    return frozenset(
-        line
-        for node in nodes_of(file)
-        if isinstance(node, ast.Assert) and isinstance(node.test, ast.Tuple) and node.test.elts
-        for line in range(node.lineno, (node.end_lineno or node.lineno) + 1)
-    )
+    """Returns the lines of assertions like `assert (total == 3, "lost")`, which cannot fail."""
+    lines: set[int] = set()
+    for node in nodes_of(file):
+        if isinstance(node, ast.Assert) and isinstance(node.test, ast.Tuple) and node.test.elts:
+            lines.update(range(node.lineno, (node.end_lineno or node.lineno) + 1))
+    return frozenset(lines)
 
 
 @cache
@@ -95,7 +94,7 @@ def failed_assertion(
     """Returns the code of the user's assertion that raised this error; None for any other error.
 
     An AssertionError from within a library is about that library, and says nothing about the service.
-    `so_far` is the traceback of an error that is still on its way up, and has none of its own yet.
+    `partial_traceback` is for an error that is still propagating, and has no traceback of its own yet.
     """
     if not isinstance(error, AssertionError):
         return None
@@ -115,9 +114,11 @@ def _files_of(source: Source) -> list[str]:
 
 @cache
 def _asserting_names(source: Source) -> frozenset[str]:
-    """The functions that have an assertion, and those that lead to them."""
+    """Returns the names of the functions that have an assertion, and of those that directly or indirectly
+    call them.
+    """
     callers: defaultdict[str, set[str]] = defaultdict(set)
-    found: set[str] = set()
+    asserting: set[str] = set()
     for file in _files_of(source):
         for function in nodes_of(file):
             if not isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
@@ -127,13 +128,13 @@ def _asserting_names(source: Source) -> frozenset[str]:
                     case ast.Name(name) | ast.Attribute(attr=name):
                         callers[name].add(function.name)
                     case ast.stmt() if _is_assertion(node):
-                        found.add(function.name)
-    pending = list(found)
+                        asserting.add(function.name)
+    pending = list(asserting)
     while pending:
-        new = callers[pending.pop()] - found
-        found |= new
+        new = callers[pending.pop()] - asserting
+        asserting |= new
         pending += new
-    return frozenset(found)
+    return frozenset(asserting)
 
 
 def _has_line(statement: ast.stmt, line: int) -> bool:

@@ -25,12 +25,12 @@ from faultlab.load.service.user_log import UserLog
 log = logging.getLogger("faultlab.load")
 
 MOST_AUDITS: Final = 50
-"""Of one process. Beyond these, only audits that did not pass are logged, up to as many again."""
+"""The limit for one process. Beyond it, only audits that did not pass are logged, up to as many again."""
 MOST_WRAPPERS: Final = 10
 START_S: Final = 0.001
 """Any sleep lets the greenlets begin that were spawned before it."""
 _DEFERRED: Final = inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
-"""Calling such a function runs none of its code."""
+"""The flags of functions of which a call runs none of the code."""
 
 Listener = Callable[..., Any]
 
@@ -43,9 +43,9 @@ class _Call:
     trace: ListenerTrace
     began: float = field(default_factory=time.monotonic)
     failure: tuple[str, str] | None = None
-    """The message and the place of its first assertion that failed."""
+    """The message and the location of the listener's first assertion that failed."""
     crash: str = ""
-    """The type of its first other exception."""
+    """The type name of the listener's first exception other than a failed assertion."""
     is_skipped: bool = False
     """Whether it asserts in a coroutine or a generator that never ran."""
 
@@ -59,7 +59,11 @@ class Auditor:
         self._call: _Call | None = None
 
     def run(self, listener: Listener, arguments: Mapping[str, Any], deadline: float) -> None:
-        """Whatever the listener raises, the next one still runs. `deadline` is of `time.monotonic()`."""
+        """Calls a listener and logs its audit, if it is one. It catches all exceptions, so the next listener
+        still runs.
+
+        `deadline` is a value of `time.monotonic()`.
+        """
         call = self._call = _Call(listener, ListenerTrace(self._log.source))
         os.environ[TIMEOUT_VARIABLE] = str(max(0, math.ceil(deadline - call.began)))
         call.trace.start()
@@ -71,9 +75,9 @@ class Auditor:
             gevent.sleep(START_S)
         except NO_ERRORS:
             pass
-        except SystemExit as wish:
-            self._log.exit_with(wish.code)
-            if wish.code:
+        except SystemExit as system_exit:
+            self._log.exit_with(system_exit.code)
+            if system_exit.code:
                 call.crash = call.crash or "SystemExit"
         except BaseException as error:  # gevent.Timeout and what `pytest.fail` raises are no Exception.
             self.take(error)
@@ -107,10 +111,10 @@ class Auditor:
             call.is_skipped |= may_assert(code, source)
         if call.failure is None and (unread := call.trace.loose_ends.unread()):
             call.failure = _describe(unread, source)
-        found = _outcome(call, source, is_finished=is_finished)
-        if found is None:
+        judgement = _outcome(call, source, is_finished=is_finished)
+        if judgement is None:
             return
-        outcome, message = found
+        outcome, message = judgement
         if len(self._log.audits) >= (MOST_AUDITS if outcome == "passed" else 2 * MOST_AUDITS):
             return
         file, line = (code.co_filename, code.co_firstlineno) if code else ("", 0)
@@ -131,14 +135,16 @@ class Auditor:
 
 
 def _describe(error: BaseException, source: Source) -> tuple[str, str]:
-    """The message and the place of a failed assertion."""
+    """Returns the message and the location of a failed assertion."""
     code = failed_assertion(error, source.has) or "an assertion"
     message = message_of(error) or f"`{SECRETS.mask(code)[:LONGEST]}` failed"
     return message, place_of(*locate(error, source))
 
 
 def _outcome(call: _Call, source: Source, *, is_finished: bool) -> tuple[Outcome, str] | None:
-    """Returns None for a listener that is no audit, such as one that only prints or cleans up."""
+    """Returns an audit's outcome and message; None for a listener that is no audit, such as one that only
+    cleans up.
+    """
     trace = call.trace
     running = trace.loose_ends.still_running() if is_finished else ""
     if call.failure is None and call.is_skipped:
@@ -156,16 +162,17 @@ def _outcome(call: _Call, source: Source, *, is_finished: bool) -> tuple[Outcome
     if running:
         return "abandoned", SECRETS.mask(running)
     if swallowed := trace.loose_ends.swallowed():
-        message, place = _describe(swallowed, source)
-        return "swallowed", f"{message} ({place})"
+        message, location = _describe(swallowed, source)
+        return "swallowed", f"{message} ({location})"
     if trace.always_true:
         return "alwaysTrue", trace.always_true
-    # One that waits for a queue may return before its assertion. One that also asked nothing was skipped.
+    # A listener that waits for a queue may return before its assertion. One that sent no request either was
+    # skipped.
     return ("passed", "") if trace.reached or trace.got_response else None
 
 
 def _definition(listener: Listener, source: Source) -> tuple[str, CodeType | None]:
-    """The name and code of a function, a method or a callable object, without its decorators."""
+    """Returns the name and code of a function, a method or a callable object, without its decorators."""
     function: Any = listener
     for _ in range(MOST_WRAPPERS):
         function = inspect.unwrap(function)
@@ -177,7 +184,10 @@ def _definition(listener: Listener, source: Source) -> tuple[str, CodeType | Non
 
 
 def _decorated_by(wrapper: Any, source: Source) -> Listener | None:
-    """Without `functools.wraps`, a wrapper is known by having one function inside it that may assert."""
+    """Returns the function that a decorator without `functools.wraps` has wrapped, or None.
+
+    Such a wrapper is recognised by containing exactly one function that may assert.
+    """
     code = _code_of(wrapper)
     if code is None or (has_assertion(code) and not code.co_flags & inspect.CO_VARARGS):
         return None
@@ -185,9 +195,11 @@ def _decorated_by(wrapper: Any, source: Source) -> Listener | None:
     for cell in getattr(wrapper, "__closure__", None) or ():
         with suppress(ValueError):  # The variable has no value yet.
             values.append(cell.cell_contents)
-    functions = [each for each in values if inspect.isfunction(each) and each is not wrapper]
+    functions = [value for value in values if inspect.isfunction(value) and value is not wrapper]
     # What is inside may be the next wrapper.
-    inner = [each for each in functions if each.__closure__ or may_assert(each.__code__, source)]
+    inner = [
+        function for function in functions if function.__closure__ or may_assert(function.__code__, source)
+    ]
     return inner[0] if len(inner) == 1 else None
 
 

@@ -15,7 +15,7 @@ SAMPLE_NS: Final = 50_000_000
 SHORT_DELAY_NS: Final = 100_000_000
 """Shorter delays of the loop are ordinary, however many there are."""
 ADDS_UP_WITHIN_NS: Final = 3_000_000_000
-"""Short delays count as a stall if the file's lines cause HELD_UP_NS of them within this time."""
+"""Short delays count as a stall if the file's lines cause `MIN_STALL_NS` of them within this time."""
 LONG_BLOCK_NS: Final = HELD_UP_NS // 2
 """A line that blocks for this long is named even if the machine caused most of the stall."""
 
@@ -36,16 +36,21 @@ class Sample(NamedTuple):
     length_ns: int
     cpu_ns: int
     queued_ns: int
-    """Its wait for a core. The kernel reports a wait once it is over, so it may have begun samples ago."""
+    """The thread's wait for a core.
+
+    The kernel reports a wait once it is over, so it may have begun samples ago.
+    """
     was_stopped: bool
-    """The whole process did not run: it was stopped, frozen or swapped out."""
+    """Whether the whole process did not run: it was stopped, frozen or swapped out."""
     place: Place | None
     """None if the loop was on time, or the thread was not in the user's code."""
     greenlet: int = 0
-    """Tells one greenlet from another."""
+    """A number that identifies the greenlet that was running."""
 
 
 class Stall(NamedTuple):
+    """A period in which gevent's loop did not run, with its cause."""
+
     start_ns: int
     end_ns: int
     blocker: Blocker | None
@@ -53,7 +58,7 @@ class Stall(NamedTuple):
 
 
 class _Share(NamedTuple):
-    """The part of a sample that its line answers for."""
+    """The share of a sample for which its line is responsible."""
 
     place: Place
     own_ns: int
@@ -82,7 +87,9 @@ class Stalls:
         self._short.append((start_ns, blocks))
         while self._short[0][0] < end_ns - ADDS_UP_WITHIN_NS:
             self._short.popleft()
-        recent = [block for _, of_delay in self._short for block in of_delay]
+        recent: list[_Share] = []
+        for _, delay_blocks in self._short:
+            recent += delay_blocks
         if _total_ns(recent) < HELD_UP_NS:
             return None
         first_ns = self._short[0][0]
@@ -91,8 +98,13 @@ class Stalls:
 
 
 def _shares(samples: Sequence[Sample], start_ns: int, end_ns: int) -> Iterator[_Share]:
-    """Goes backwards, so that a wait for a core is taken from the samples that it covered."""
-    seen = Counter(each.greenlet for each in samples if each.place and start_ns < each.at_ns <= end_ns)
+    """Yields the share of each sample in a delay for which its line is responsible.
+
+    It goes backwards, so that a wait for a core is deducted from the samples that it covered.
+    """
+    samples_by_greenlet = Counter(
+        sample.greenlet for sample in samples if sample.place and start_ns < sample.at_ns <= end_ns
+    )
     queued_ns = 0
     for sample in reversed(samples):
         idle_ns = max(sample.length_ns - sample.cpu_ns, 0)
@@ -102,7 +114,7 @@ def _shares(samples: Sequence[Sample], start_ns: int, end_ns: int) -> Iterator[_
         if sample.place is None or not start_ns < sample.at_ns <= end_ns:
             continue
         # One call that holds the GIL makes a single long sample.
-        ran_on = seen[sample.greenlet] > 1 or sample.cpu_ns > 2 * SAMPLE_NS
+        ran_on = samples_by_greenlet[sample.greenlet] > 1 or sample.cpu_ns > 2 * SAMPLE_NS
         own_ns = min(sample.cpu_ns + asleep_ns, sample.at_ns - start_ns)
         yield _Share(sample.place, own_ns, min(sample.cpu_ns, own_ns), ran_on or asleep_ns > sample.cpu_ns)
 
@@ -112,16 +124,16 @@ def _total_ns(shares: Sequence[_Share]) -> int:
 
 
 def _blocker(shares: Sequence[_Share], *, repeated: bool) -> Blocker:
-    """Names the line with the most time."""
-    by_place: Counter[Place] = Counter()
+    """Returns the line that is responsible for the most time."""
+    by_location: Counter[Place] = Counter()
     for share in shares:
-        by_place[share.place] += share.own_ns
-    ((place, own_ns),) = by_place.most_common(1)
-    cpu_ns = sum(share.cpu_ns for share in shares if share.place == place)
+        by_location[share.place] += share.own_ns
+    ((location, own_ns),) = by_location.most_common(1)
+    cpu_ns = sum(share.cpu_ns for share in shares if share.place == location)
     return Blocker(
-        file=place.file,
-        line=place.line,
-        library=place.library,
+        file=location.file,
+        line=location.line,
+        library=location.library,
         blocked_ns=_total_ns(shares),
         computed=cpu_ns > own_ns / 2,
         repeated=repeated,

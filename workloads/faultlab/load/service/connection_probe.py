@@ -27,7 +27,10 @@ LONGEST_GAP_NS: Final = round(2 * probe_process.INTERVAL_S * 1e9)
 
 
 class ConnectionProbe:
-    """Belongs to the process that serves the history. Only a scenario's load probes: no other is judged."""
+    """Runs the probe of new connections, from the process that serves the history.
+
+    Only a scenario's load probes, since no other load is judged.
+    """
 
     def __init__(self, config: LoadConfig, start_ns: int) -> None:
         self._service, self._start_ns = config.members[0], start_ns
@@ -36,7 +39,10 @@ class ConnectionProbe:
         self._process: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
-        """Without the probe the load still runs, and the judge goes by the Service's endpoints."""
+        """Starts the probe if it is enabled.
+
+        If that fails the load still runs, and the judge uses the Service's endpoints.
+        """
         try:
             if self._is_wanted:
                 self._start()
@@ -44,7 +50,7 @@ class ConnectionProbe:
             log.warning("the probe of new connections cannot start: %s", error)
 
     def _start(self) -> None:
-        # -P and PYTHONPATH: the Locust file's own modules must not take the place of the standard library's.
+        # -P and PYTHONPATH: the Locust file's own modules must not shadow those of the standard library.
         command = [sys.executable, "-P", "-m", probe_process.__name__]
         self._output.parent.mkdir(parents=True, exist_ok=True)
         with self._output.open("wb") as output:
@@ -56,12 +62,12 @@ class ConnectionProbe:
             )
 
     def stop(self) -> None:
-        """Returns at once. Repeatable."""
+        """Tells the probe to stop, and returns at once. It may be called repeatedly."""
         if self._process is not None and self._process.stdin is not None:
             self._process.stdin.close()
 
     def history(self) -> Iterator[bytes]:
-        """Yields the line with what it has found so far, unless it is switched off."""
+        """Yields one history line with the probe's findings so far, or nothing if it was never started."""
         if self._process is None:
             return
         if self._process.stdin is not None and self._process.stdin.closed:
@@ -74,18 +80,19 @@ class ConnectionProbe:
 
 
 def summary(lines: Iterable[str], start_ns: int) -> ConnectionsReport:
-    """Turns the probe's output into a report. `start_ns` is the history's 0 on the monotonic clock."""
+    """Turns the probe's output into a report. `start_ns` is the history's zero on the monotonic clock."""
     attempts: list[Attempts] = []
     # The probe may be in the middle of the last line. It prints an attempt when that ends.
     rows = (line.split() for line in lines if line.endswith("\n"))
-    for time_ns, what, number in sorted((int(at) - start_ns, what, int(number)) for at, what, number in rows):
+    parsed = sorted((int(began_ns) - start_ns, outcome, int(waited)) for began_ns, outcome, waited in rows)
+    for time_ns, outcome, waited_ms in parsed:
         last = attempts[-1] if attempts else None
         if (
             last is not None
-            and (last.outcome, last.waited_ms) == (what, number)
+            and (last.outcome, last.waited_ms) == (outcome, waited_ms)
             and time_ns - last.last_ns <= LONGEST_GAP_NS
         ):
             last.last_ns, last.count = time_ns, last.count + 1
         else:
-            attempts.append(Attempts(time_ns, time_ns, 1, cast(Outcome, what), number))
+            attempts.append(Attempts(time_ns, time_ns, 1, cast(Outcome, outcome), waited_ms))
     return ConnectionsReport(tuple(attempts[:MOST_ENTRIES]))

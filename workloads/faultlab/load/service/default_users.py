@@ -1,4 +1,4 @@
-"""The users of a load without a locustfile: one asks for `/`, the other connects and hangs up."""
+"""The users of a load without a locustfile: one requests `/`, the other connects and hangs up."""
 
 import socket
 import ssl
@@ -16,7 +16,7 @@ PAUSE_AFTER_FAILURE_S: Final = 0.05
 
 
 def _timeout_ms(config: LoadConfig) -> float:
-    """`operationTimeout`, unless the scenario gives these users' only endpoint more time."""
+    """Returns `operationTimeout`, unless the scenario gives these users' only endpoint more time."""
     key = "GET /" if config.speaks == "http" else "TCP connect"
     if config.timeouts and config.timeouts.entry_for(key):
         return max(config.operation_timeout_ms, config.timeouts.of(key))
@@ -24,7 +24,10 @@ def _timeout_ms(config: LoadConfig) -> float:
 
 
 def default_user(config: LoadConfig, take_turn: Callable[[], bool]) -> Any:
-    """The user class. `take_turn` waits until a request is due, and says whether there is a schedule."""
+    """Returns the Locust user class.
+
+    `take_turn` waits until a request is due, and returns whether there is a schedule.
+    """
     service, timeout_s = config.members[0], _timeout_ms(config) / 1000
 
     class GetUser(FastHttpUser):

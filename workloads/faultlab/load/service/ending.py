@@ -34,7 +34,10 @@ Method = Callable[..., Any]
 
 
 class Ending:
-    """The end of one process's load. It does nothing unless it is attached."""
+    """Runs the end of one process's load: it waits for the users to stop, and calls the file's listeners.
+
+    It does nothing unless it is attached.
+    """
 
     def __init__(self, log: UserLog, timeout_s: float) -> None:
         """`timeout_s` is the time for audits."""
@@ -56,7 +59,10 @@ class Ending:
         self._conclusion: Any = None
 
     def attach(self, environment: Environment, is_ending: Callable[[], bool]) -> None:
-        """`is_ending` tells the end of the load from a stop on Locust's page, after which it may go on."""
+        """Hooks into Locust.
+
+        `is_ending` distinguishes the end of the load from a stop on Locust's page, after which it may go on.
+        """
         self._environment, self.is_over = environment, False
         events, runner = environment.events, environment.runner
         events.test_start.add_listener(self._on_test_start)
@@ -76,7 +82,7 @@ class Ending:
             self._auditor.process = "master"
 
     def take(self, error: BaseException) -> bool:
-        """Logs an exception if the end of the load has led to it, and says whether it has."""
+        """Logs an exception if the end of the load led to it, and returns whether it did."""
         if not self._is_reporting():
             return False
         if not self._auditor.take(error):
@@ -84,7 +90,10 @@ class Ending:
         return True
 
     def conclude(self, others_are_over: Callable[[], bool] = lambda: True) -> None:
-        """Waits for Locust to stop, then calls the file's listeners. Bounded and repeatable."""
+        """Waits for Locust to stop, then calls the file's listeners.
+
+        It takes a bounded time, and may be repeated.
+        """
         if self.is_over:
             return
         if self._conclusion is None:
@@ -120,7 +129,10 @@ class Ending:
         return True
 
     def _await_turn(self, others_are_over: Callable[[], bool]) -> None:
-        """A worker's audit must not see the requests of another's users, and the master comes last."""
+        """Waits until this process may audit.
+
+        A worker must not see the requests of another's users, and the master is last.
+        """
         is_worker = isinstance(self._environment.runner, WorkerRunner)
         limit_s = ENDING_LIMIT_S if is_worker else ENDING_LIMIT_S + self._timeout_s + GRACE_S
         give_up_at = time.monotonic() + limit_s
@@ -132,7 +144,9 @@ class Ending:
             gevent.sleep(POLL_S)
 
     def _call_listeners(self) -> None:
-        """In Locust's order. The process stays up, so they are removed: Locust would call them again."""
+        """Calls the file's listeners in Locust's order, and removes those that Locust would call again at its
+        exit.
+        """
         environment, deadline = self._environment, time.monotonic() + self._timeout_s
         events, arguments = environment.events, {"environment": environment}
         is_stop_due, self._is_stop_due = self._is_stop_due, False
@@ -154,6 +168,8 @@ class Ending:
         return self._has_assertions and any(map(_of_file, (events.test_stop, events.quitting, events.quit)))
 
     def _postponed(self, fire_test_stop: Method, is_ending: Callable[[], bool]) -> Method:
+        """Wraps the firing of `test_stop`, so that it is postponed while the load is ending."""
+
         def fire(**arguments: Any) -> None:
             if is_ending() and not (self.is_over or self._is_quitting):
                 self._is_stop_due = True
@@ -163,7 +179,9 @@ class Ending:
         return fire
 
     def _on_quitting(self, environment: Environment, **_: Any) -> None:
-        """Locust ends the process before the lab has finished the load: nothing can be postponed any more."""
+        """Fires a postponed `test_stop`, because Locust is ending the process before the lab has finished the
+        load.
+        """
         self._is_quitting = True
         if self._is_stop_due:
             self._is_stop_due = False
@@ -183,7 +201,10 @@ class Ending:
             self._log.failed_at_end(f"{request_type} {name}", failure(exception, status or None)[1])
 
     def _is_reporting(self) -> bool:
-        """A task that a user still completes is ordinary load, and may fail as often as the bounds allow."""
+        """Returns whether this greenlet, or one that spawned it, is in `on_stop` or in a listener of the end.
+
+        A task that a user still completes is ordinary load, and may fail as often as the bounds allow.
+        """
         greenlet = gevent.getcurrent()
         while self._reporting and greenlet is not None:
             if greenlet in self._reporting:
@@ -195,6 +216,8 @@ class Ending:
         return False
 
     def _watched(self, function: Method) -> Method:
+        """Wraps a function, so that its greenlet counts as reporting and its exceptions are logged."""
+
         def call(*arguments: Any, **options: Any) -> Any:
             greenlet = gevent.getcurrent()
             self._reporting.append(greenlet)
@@ -228,11 +251,11 @@ class Ending:
     def _run(self, run_tasks: Method) -> Method:
         @wraps(run_tasks)
         def run(owner: Any) -> Any:
-            own = owner.on_stop
+            own_on_stop = owner.on_stop
 
             def on_stop() -> Any:
                 # While the load goes on, the requests of `on_stop` are in the history like any others.
-                return self._watched(own)() if self._open_stops else own()
+                return self._watched(own_on_stop)() if self._open_stops else own_on_stop()
 
             owner.on_stop = on_stop
             try:
@@ -244,7 +267,7 @@ class Ending:
 
 
 def _of_file(hook: EventHook) -> list[Method]:
-    """The listeners without Locust's and the lab's own, which end the process."""
+    """Returns a hook's listeners without Locust's and the lab's own, which end the process."""
     return [
         listener
         for listener in hook._handlers

@@ -28,7 +28,7 @@ _GRPC_KINDS: Final[Mapping[str, Kind]] = {
     "INTERNAL": "unclassified",
     "DATA_LOSS": "unclassified",
 }
-"""Any other code is the service's answer to the request."""
+"""The kinds of gRPC codes. Any other code is the service's response to the request."""
 _SQL_STATES: Final[Mapping[str, Kind | None]] = {
     "08": "broken",  # Connection exception.
     "57P": "broken",  # The server is shutting down, or starting.
@@ -36,12 +36,15 @@ _SQL_STATES: Final[Mapping[str, Kind | None]] = {
     "57014": "timeout",  # Cancelled, as by statement_timeout.
     "HY": None,  # General error, which MySQL also gives for a lost connection.
 }
-"""By the start of a SQLSTATE. Any other is the database's answer to the statement."""
+"""The kinds by SQLSTATE prefix. Any other state is the database's response to the statement."""
 _NO_ROUTE: Final = frozenset({errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EADDRNOTAVAIL})
 
 _OF_LOCUSTS_STATUS: Final = frozenset({"BadStatusCode", "LocustBadStatusCode"})
 _OF_THE_FILE: Final = (AssertionError, LookupError, TypeError, AttributeError, NameError)
-"""A check or a bug of the Locust file. Their messages quote its data, so they are not read."""
+"""The exceptions of a check or a bug in the Locust file.
+
+Their messages quote its data, so they are not read.
+"""
 _ANSWERS: Final = frozenset(
     {
         "ResponseError",  # Locust, redis-py
@@ -55,7 +58,7 @@ _ANSWERS: Final = frozenset(
     }
 )
 
-# These match class names and messages alike, as `_in_words` spells them.
+# These match class names and messages alike, as `_normalize_text` spells them.
 _NOT_SENT: Final = re.compile(
     r"connection refused|econnrefused|new connection error|connect call failed|\bgaierror"
     r"|(?:can't|cannot|could not|couldn't|unable to|failed to) (?:connect|resolve|translate host)"
@@ -87,56 +90,61 @@ _WORD_BREAK: Final = re.compile(r"(?<![a-z])_|(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[
 
 
 def classify(error: object, *, has_status: bool = False) -> Kind:
-    """`error` is whatever a Locust file gave as `exception`, such as text or a library's code.
+    """Classifies whatever a Locust file gave as `exception`, which may also be text or a library's code.
 
-    With `has_status` an answer came, so a message may quote its body and is not read.
+    With `has_status` a response came, so a message may quote its body and is not read.
     """
     chain = list(causes(error))
-    of_classes = _strongest(_by_class(name) for each in chain for name in class_names(each))
+    class_kinds: list[Kind | None] = []
+    for cause in chain:
+        class_kinds += map(_by_class, class_names(cause))
+    kind_by_class = _strongest(class_kinds)
     if has_status:
-        return "status" if any(map(_is_status, chain)) else of_classes or "rejected"
-    for each in chain:
-        if kind := _by_code(each):
+        return "status" if any(map(_is_status, chain)) else kind_by_class or "rejected"
+    for cause in chain:
+        if kind := _by_code(cause):
             return kind
     if status_in(error) is not None:
         return "status"
-    texts = [_in_words(each) for each in chain if not isinstance(each, _OF_THE_FILE)]
-    of_texts = _strongest(map(_by_words, texts))
-    if of_classes:
+    texts = [_in_words(cause) for cause in chain if not isinstance(cause, _OF_THE_FILE)]
+    kind_by_text = _strongest(map(_by_words, texts))
+    if kind_by_class:
         # pymongo calls a refused connection a timeout, and socket.io a timeout a connection error.
-        return _strongest((of_classes, of_texts)) or of_classes
+        return _strongest((kind_by_class, kind_by_text)) or kind_by_class
     # locust-plugins passes on a browser's errors as CatchResponseError.
-    if any(class_names(each) & (_ANSWERS - {"CatchResponseError"}) for each in chain):
+    if any(class_names(cause) & (_ANSWERS - {"CatchResponseError"}) for cause in chain):
         return "rejected"
-    if of_texts:
-        return of_texts
+    if kind_by_text:
+        return kind_by_text
     is_own = isinstance(error, _OF_THE_FILE) or "CatchResponseError" in class_names(error)
     return "rejected" if is_own else "unclassified"
 
 
 def status_in(error: object) -> int | None:
-    """The HTTP error status that an error carries or names, for clients that give Locust no `response`."""
+    """Returns the HTTP error status that an error carries or names, for clients that give Locust no
+    `response`.
+    """
     chain = list(causes(error))
-    for each in chain:
-        if status := _carried_status(each):
+    for cause in chain:
+        if status := _carried_status(cause):
             return status
-        if _by_code(each):
+        if _by_code(cause):
             return None
     if isinstance(error, _OF_THE_FILE) or any(_by_class(name) for name in class_names(chain[-1])):
         return None
-    named = _STATUS.search(_in_words(error))
-    return int(named[1] or named[2]) if named else None
+    match = _STATUS.search(_in_words(error))
+    return int(match[1] or match[2]) if match else None
 
 
 def causes(error: object) -> Iterator[object]:
-    """The error, and the exceptions that libraries or the Locust file wrapped in it."""
+    """Yields the error, and then the exceptions that libraries or the Locust file wrapped in it."""
     for _ in range(_DEEPEST):
         yield error
         if not isinstance(error, BaseException):
             return
         wrapped = (_field(error, "original"), error.__cause__, error.__context__, *error.args)
         members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
-        error = next((each for each in (*wrapped, *members) if isinstance(each, BaseException)), None)
+        error = next((inner for inner in (*wrapped, *members) if isinstance(inner, BaseException)), None)
         if error is None:
             return
 
@@ -146,13 +154,15 @@ def class_names(error: object) -> set[str]:
 
 
 def grpc_code(error: object) -> str | None:
-    """Such as `UNAVAILABLE`, also from the text of a gRPC error."""
+    """Returns the name of a gRPC status, such as `UNAVAILABLE`, from an error or its text; None if there is
+    none.
+    """
     if "RpcError" in class_names(error) and callable(code := _field(error, "code")):
         return str(_field(code(), "name"))
     if isinstance(error, _OF_THE_FILE):
         return None
-    named = _GRPC_CODE.search(str(error)[:_LONGEST_TEXT])
-    return named[1] or named[2] if named else None
+    match = _GRPC_CODE.search(str(error)[:_LONGEST_TEXT])
+    return match[1] or match[2] if match else None
 
 
 def _by_code(error: object) -> Kind | None:
@@ -176,11 +186,13 @@ def _is_status(error: object) -> bool:
 
 def _carried_status(error: object) -> int | None:
     response = _field(error, "response")
-    found = [_field(error, name) for name in ("status_code", "status", "errcode")]
-    found.append(_field(response, "status_code"))
+    candidates = [_field(error, name) for name in ("status_code", "status", "errcode")]
+    candidates.append(_field(response, "status_code"))
     if isinstance(response, dict) and isinstance(metadata := response.get("ResponseMetadata"), dict):
-        found.append(metadata.get("HTTPStatusCode"))  # boto3
-    return next((int(each) for each in found if isinstance(each, int) and 400 <= each < 600), None)
+        candidates.append(metadata.get("HTTPStatusCode"))  # boto3
+    return next(
+        (int(status) for status in candidates if isinstance(status, int) and 400 <= status < 600), None
+    )
 
 
 @lru_cache(maxsize=1024)
@@ -197,14 +209,21 @@ def _by_words(words: str) -> Kind | None:
 
 
 def _strongest(kinds: Iterable[Kind | None]) -> Kind | None:
-    """urllib3 derives a refused connection from a timeout, and many wrap a timeout as a connection error."""
+    """Returns the first of `notSent`, `timeout` and `broken` that is among the kinds, or None.
+
+    urllib3 derives a refused connection from a timeout, and many libraries wrap a timeout as a connection
+    error.
+    """
     found = set(kinds)
     order: tuple[Kind, ...] = ("notSent", "timeout", "broken")
     return next((kind for kind in order if kind in found), None)
 
 
 def _in_words(error: object) -> str:
-    """`read timeout` for `ReadTimeout` and `READ_TIMEOUT`. A URL such as `/timeout` says nothing."""
+    """Returns an error's text as lower-case words: `read timeout` for `ReadTimeout` and `READ_TIMEOUT`.
+
+    URL paths are removed, since one such as `/timeout` says nothing about the error.
+    """
     text = error.name if isinstance(error, Enum) else str(error)[:_LONGEST_TEXT]
     return _WORD_BREAK.sub(" ", _PATH.sub("", text)).lower()
 

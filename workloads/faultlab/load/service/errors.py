@@ -10,7 +10,7 @@ from faultlab.contract.users import describe_exception
 from faultlab.load.service.masking import SECRETS
 
 LONGEST: Final = 400
-"""Characters of an exception's own message."""
+"""The most characters of an exception's own message."""
 _SEND_IT: Final = "send it with --include or in locustfile.files"
 
 
@@ -26,16 +26,19 @@ class Source:
     root: Path
 
     def has(self, file_name: str) -> bool:
+        """Returns whether a file is among the user's own."""
         return file_name.startswith(f"{self.root}/")
 
 
 def explain(error: BaseException, source: Source) -> str:
-    """Names the error and its innermost line in the Locust file or in its modules."""
+    """Describes the error and its innermost line in the Locust file or in its modules."""
     return describe_exception(type(error).__name__, *locate(error, source), message_of(error))
 
 
 def locate(error: BaseException, source: Source) -> tuple[str, int | None]:
-    """The innermost file and line of the source; the Locust file alone if there is none."""
+    """Returns the error's innermost file and line in the user's code; the Locust file and None if there is
+    none.
+    """
     frames: list[tuple[str, int | None]] = [
         (frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)
     ]
@@ -48,9 +51,9 @@ def locate(error: BaseException, source: Source) -> tuple[str, int | None]:
 
 
 def message_of(error: BaseException) -> str:
-    """The error's own words on one line, with advice where there is some."""
-    words = SECRETS.mask(str(error.msg if isinstance(error, SyntaxError) else error))
-    message = " ".join(words.split())[:LONGEST]
+    """Returns the error's own message on one line and masked, with advice if there is some."""
+    text = SECRETS.mask(str(error.msg if isinstance(error, SyntaxError) else error))
+    message = " ".join(text.split())[:LONGEST]
     if isinstance(error, ModuleNotFoundError):
         message += f"; name its package in locustfile.requirements or, if the module is yours, {_SEND_IT}"
     elif isinstance(error, FileNotFoundError):

@@ -1,4 +1,4 @@
-"""Catches the exceptions of a Locust file at each place where Locust or gevent would only log them."""
+"""Catches the exceptions of a Locust file wherever Locust or gevent would only log them."""
 
 import logging
 import sys
@@ -17,41 +17,43 @@ from faultlab.load.service.errors import Source, explain, locate
 NO_ERRORS: Final = (
     gevent.GreenletExit, StopUser, StopTest, InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately,
 )  # fmt: skip
-"""What a task raises to steer its user."""
+"""The exceptions that a task raises to steer its user. They are not errors."""
 
 
 def watch(environment: Environment, source: Source, listener: Callable[[BaseException], object]) -> None:
-    """Calls `listener` in the greenlet that raised. It may get the same exception more than once."""
+    """Calls `listener` with each exception of the file, in the greenlet that raised it, and possibly more
+    than once.
+    """
 
-    def tell(error: BaseException | None) -> None:
+    def report(error: BaseException | None) -> None:
         if error is not None and not isinstance(error, NO_ERRORS):
             listener(error)
 
-    def in_log(record: logging.LogRecord) -> bool:
+    def on_log_record(record: logging.LogRecord) -> bool:
         # Locust has no event for what a listener or a TaskSet's `on_stop` raises. It logs that from within
         # its `except` block.
         if record.levelno >= logging.ERROR and Path(record.pathname).is_relative_to(locust.__path__[0]):
-            tell(sys.exception())
+            report(sys.exception())
         return True
 
     hub = gevent.get_hub()
     print_exception = hub.print_exception
 
-    def in_greenlet(context: Any, kind: Any, error: BaseException | None, traceback: Any) -> None:
-        # Libraries have greenlets too, and answer for them.
+    def on_greenlet_error(context: Any, kind: Any, error: BaseException | None, traceback: Any) -> None:
+        # Libraries have greenlets too, and are responsible for them.
         if error is not None and locate(error, source)[1] is not None:
-            tell(error)
+            report(error)
         print_exception(context, kind, error, traceback)
 
-    environment.events.user_error.add_listener(lambda exception, **_: tell(exception))
-    logging.getLogger().addFilter(in_log)
-    hub.print_exception = in_greenlet
+    environment.events.user_error.add_listener(lambda exception, **_: report(exception))
+    logging.getLogger().addFilter(on_log_record)
+    hub.print_exception = on_greenlet_error
 
 
 def watch_runner(runner: Any, source: Source, fail: Callable[[str], None]) -> None:
     """Fails the load if its shape or a user's constructor raises: Locust starts no more users then."""
 
-    def guarded(method: Callable[..., Any], what: str) -> Callable[..., Any]:
+    def guard(method: Callable[..., Any], what: str) -> Callable[..., Any]:
         @wraps(method)
         def call(*arguments: Any, **options: Any) -> Any:
             try:
@@ -65,5 +67,5 @@ def watch_runner(runner: Any, source: Source, fail: Callable[[str], None]) -> No
         return call
 
     shape = type(runner.environment.shape_class).__name__
-    runner.shape_worker = guarded(runner.shape_worker, f"the LoadTestShape {shape} raised an exception")
-    runner.spawn_users = guarded(runner.spawn_users, "a user could not be created")
+    runner.shape_worker = guard(runner.shape_worker, f"the LoadTestShape {shape} raised an exception")
+    runner.spawn_users = guard(runner.spawn_users, "a user could not be created")

@@ -1,4 +1,4 @@
-"""Notes when the user's code asks for a file that lies beside it on the user's machine, and was not sent.
+"""Notes when the user's code accesses a file that lies beside it on the user's machine, and was not sent.
 
 It sees the request and not the error, so it makes no difference whether the code swallows that. Python's
 audit events report opens, listings and globs. They do not report `os.stat`, which is wrapped, nor an import
@@ -25,7 +25,7 @@ _EVENTS: Final = frozenset(
 )
 _STANDARD_LIBRARY: Final = (sysconfig.get_path("stdlib"), "<frozen ")
 _LISTING_FUNCTIONS: Final = frozenset({"walk", "_walk", "_scandir", "fwalk", "iterdir", "copytree"})
-"""Those of the standard library that pass on a whole listing. A glob lists folders too, but then picks."""
+"""The standard library's functions that pass on a whole listing. A glob lists folders too, but then picks."""
 _PROBING_FUNCTIONS: Final = frozenset({"resolve", "glob", "rglob"})
 """`Path.resolve` looks at a path only for its links, and a glob is judged by its pattern."""
 
@@ -40,7 +40,10 @@ class _Caller(NamedTuple):
 
 
 class FileWatch:
-    """There is one in a process, since an audit hook cannot be removed. Forked workers inherit it."""
+    """Records which unsent files the user's code accesses.
+
+    There is one in a process, since an audit hook cannot be removed. Forked workers inherit it.
+    """
 
     def __init__(self, left: LeftBehind, source: Source) -> None:
         self._source = source
@@ -50,7 +53,7 @@ class FileWatch:
         self._noted: dict[tuple[Access, str], tuple[list[str], _Caller]] = {}
 
     def install(self) -> None:
-        """Starts to watch."""
+        """Installs the audit hook, the import finder and the wrappers of `os.stat` and `os.access`."""
         sys.addaudithook(self._on_event)
         sys.meta_path.append(self)
         for name in ("stat", "access"):
@@ -58,21 +61,24 @@ class FileWatch:
             watched = self._watched(real)
             setattr(os, name, watched)
             # shutil and others look a function up in these sets before they pass it such an argument.
-            for able in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
-                if real in able:
-                    able.add(watched)
+            for supporting in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
+                if real in supporting:
+                    supporting.add(watched)
 
     def misses(self) -> tuple[Miss, ...]:
         """Returns what was missed so far, in the order in which the code asked for it."""
-        misses = []
-        for (access, asked), (names, caller) in list(self._noted.items()):
-            names[:] = self._files.still_missed(access, asked, names)
+        misses: list[Miss] = []
+        for (access, requested), (names, caller) in list(self._noted.items()):
+            names[:] = self._files.still_missed(access, requested, names)
             if names:
-                misses.append(self._files.miss(access, asked, names, caller.file, caller.line))
+                misses.append(self._files.miss(access, requested, names, caller.file, caller.line))
         return tuple(misses)
 
     def find_spec(self, name: str, path: Sequence[str] | None, _target: object = None) -> None:
-        """Python asks the last finder only for a module that it has found nowhere."""
+        """Records a failed import.
+
+        Python calls the last finder only for a module that it has found nowhere else.
+        """
         for folder in sys.path if path is None else path:
             if isinstance(folder, str):
                 self._note("import", os.path.join(folder, name.rpartition(".")[2]))
@@ -113,17 +119,19 @@ class FileWatch:
             request = Request(access, os.fsdecode(path), os.getcwd())
         except (TypeError, OSError):
             return  # A file descriptor, or a working directory that is gone. The call itself deals with both.
-        asked, names = self._missed_by(request)
-        if not names or (access, asked) in self._noted or (caller := self._caller(access)) is None:
+        requested, names = self._missed_by(request)
+        if not names or (access, requested) in self._noted or (caller := self._caller(access)) is None:
             return
         if caller.by_library:
-            asked, names = self._missed_by(request._replace(by_library=True))
+            requested, names = self._missed_by(request._replace(by_library=True))
         is_full = sum(bool(missed) for missed, _ in self._noted.values()) >= MOST_MISSES
         if names and not is_full and _counts(access, caller):
-            self._noted[access, asked] = list(names), caller
+            self._noted[access, requested] = list(names), caller
 
     def _caller(self, access: Access) -> _Caller | None:
-        """Returns None unless the user's code has asked, by itself or through a library."""
+        """Returns the user's frame that caused this access, directly or through a library; None if there is
+        none.
+        """
         by_library = False
         functions: set[str] = set()
         frame: FrameType | None = sys._getframe()
@@ -142,7 +150,7 @@ class FileWatch:
 
 
 def _counts(access: Access, caller: _Caller) -> bool:
-    """Whether a request shows that the load wants the files."""
+    """Returns whether an access shows that the load needs the files."""
     if access == "list":
         return caller.functions <= _LISTING_FUNCTIONS
     if access == "import":

@@ -19,7 +19,7 @@ Method = Callable[..., Any]
 
 
 def install(worker: ServiceWorker, environment: Environment) -> None:
-    """From now on the worker learns of all users and requests of this process."""
+    """Patches Locust, so that from now on the worker learns of all users and requests of this process."""
     for session in (clients.HttpSession, fasthttp.FastHttpSession):
         session.request = _request(worker, session.request)
     for response in (clients.ResponseContextManager, fasthttp.ResponseContextManager):

@@ -24,12 +24,14 @@ from faultlab.load.service.outcomes import failure, is_unanswered
 TRY_AGAIN: Final = frozenset({408, 429})
 """Like 5xx, these statuses say nothing about the data that was asked for."""
 MOST_CALLS: Final = 10_000
-"""Further calls without an answer stay so, even if they are repeated with success."""
+"""Further calls without a response count as unanswered, even if they are repeated with success."""
 MOST_PLACES: Final = 200
 
 
 class ListenerTrace:
-    """Covers all greenlets from `start` to `stop`, so also those that the listener spawns."""
+    """Traces the user's code in all greenlets from `start` to `stop`, including those that the listener
+    spawns.
+    """
 
     def __init__(self, source: Source) -> None:
         self.has_assertion = False
@@ -60,14 +62,14 @@ class ListenerTrace:
 
     @property
     def reached(self) -> tuple[str, ...]:
-        """The places of the assertions that ran."""
+        """The locations of the assertions that ran."""
         folder = self._source.file.parent
         first = sorted(self._reached)[:MOST_PLACES]
         return tuple(place_of(os.path.relpath(file, folder), line) for file, line in first)
 
     @property
     def always_true(self) -> str:
-        """The place of an assertion that ran and cannot fail; empty if there is none."""
+        """The location of an assertion that ran and cannot fail; empty if there is none."""
         for file, line in sorted(self._reached):
             if line in tuple_assertions(file):
                 return place_of(os.path.relpath(file, self._source.file.parent), line)
@@ -84,7 +86,8 @@ class ListenerTrace:
         is_start = is_called_by_user and frame.f_code.co_name == "start"
         if is_start and isinstance(thread := frame.f_locals.get("self"), threading.Timer):
             self.loose_ends.timer_started(thread)
-        # HTTP clients name their central method so. In `pool.map(session.get, urls)` a library calls it.
+        # HTTP clients call their central method `request`. In `pool.map(session.get, urls)` a library calls
+        # it.
         if is_called_by_user or frame.f_code.co_name == "request":
             frame.f_trace_lines = False
             return self._in_library
@@ -135,22 +138,22 @@ def place_of(file: str, line: int | None) -> str:
 
 
 def _call_of(frame: FrameType) -> Hashable:
-    """Identifies a call by its function and what it asks for, such as a URL, a key or a query with values.
+    """Identifies a call by its function and what it requests, such as a URL, a key or a query with values.
 
     Returns None if no text is among the arguments: such calls cannot be told apart.
     """
     arguments = inspect.getargvalues(frame)
     values = [arguments.locals.get(name) for name in arguments.args]
-    if not any(isinstance(each, str | bytes) for each in values):
+    if not any(isinstance(value, str | bytes) for value in values):
         return None
-    plain = [each for each in values if type(each) in (str, bytes, int, tuple, list, dict)]
+    plain = [value for value in values if type(value) in (str, bytes, int, tuple, list, dict)]
     with suppress(Exception):  # The items of a container are anybody's objects.
         return frame.f_code, hash(repr(plain))
     return None
 
 
 def _status_of(value: object) -> int | None:
-    """The status of any HTTP client's response, or of urllib's HTTPError. None for other values."""
+    """Returns the status of any HTTP client's response, or of urllib's HTTPError; None for other values."""
     kind = type(value).__name__
     if "Response" not in kind and kind != "HTTPError":
         return None
@@ -162,7 +165,7 @@ def _status_of(value: object) -> int | None:
 
 
 def _error_of(status: int | None) -> str:
-    """Empty for a status with which the service has answered the question, as 404 does."""
+    """Returns an error text if the status is no real response; empty otherwise, as for 404."""
     if status == 0:  # Locust's clients return this in place of an exception.
         return "no answer"
     return f"status: {status}" if status is not None and (status >= 500 or status in TRY_AGAIN) else ""

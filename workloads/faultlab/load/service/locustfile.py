@@ -65,15 +65,15 @@ class _Coordinator(Coordinator[ServiceWorker]):
     def status(self) -> LoadStatus:
         status = super().status()
         message = status.message
-        of_workers = [report.users for report in self._reports.values() if report.users]
+        worker_reports = [report.users for report in self._reports.values() if report.users]
         if status.phase == "failed":
-            message = with_misses(message, merge_reports([LOG.report(), *of_workers]).misses)
+            message = with_misses(message, merge_reports([LOG.report(), *worker_reports]).misses)
         return msgspec.structs.replace(
             status,
             message=SECRETS.mask(message),
             set_aside=own_settings.set_aside(),
             secret_settings=None if CONFIG.locustfile is None else SECRETS.declared,
-            may_audit=LOG.may_audit() or any(report.may_audit for report in of_workers),
+            may_audit=LOG.may_audit() or any(report.may_audit for report in worker_reports),
         )
 
     def finish(self) -> None:
@@ -100,7 +100,7 @@ class _Coordinator(Coordinator[ServiceWorker]):
             and self._closing
             and self._reports[msg.node_id].phase == "finishing"
         )
-        if is_waiting and all(each.drained or each.phase == "failed" for each in self.reports()):
+        if is_waiting and all(report.drained or report.phase == "failed" for report in self.reports()):
             environment.runner.send_message(ALL_DRAINED, client_id=msg.node_id)
 
     def _phase(self, phases: list[str]) -> Any:
@@ -137,7 +137,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
 
 @events.quitting.add_listener
 def _on_quitting(environment: Environment, **_: Any) -> None:
-    """Without a page nobody posts to /faultlab/finish: the end of Locust's run is the end of the load."""
+    """Finishes a headless load when Locust's run ends, since nobody can post to /faultlab/finish."""
     if coordinator.worker and environment.parsed_options and environment.parsed_options.headless:
         coordinator.finish()
 
@@ -153,7 +153,7 @@ def _request_failed() -> bool:
 
 
 def _classes() -> dict[str, Any]:
-    """The user and shape classes by name. Raises Unusable."""
+    """Imports the user's file, and returns its user and shape classes by name. Raises `LocustfileError`."""
     if CONFIG.locustfile is None:
         user = default_users.default_user(CONFIG, _take_turn)
         return {user.__name__: user}
@@ -185,4 +185,4 @@ except Unusable as error:
     raise Unusable(with_misses(str(error), LOG.misses())) from error
 # Locust looks for classes among this module's globals, and settings such as LOCUST_USER_CLASSES name them.
 # The prefix keeps one from replacing a global of ours.
-globals().update({f"own.{name}" if name in globals() else name: each for name, each in _CLASSES.items()})
+globals().update({f"own.{name}" if name in globals() else name: cls for name, cls in _CLASSES.items()})

@@ -20,12 +20,12 @@ class LongRequests:
         self.exist = timeouts.longest_ms > timeouts.request_ms
 
     def is_in_time(self, method: Any, name: Any, waited_ms: float) -> bool:
-        """Whether this is such a request, and its time is not up."""
+        """Returns whether the request has such a longer timeout, and is still within it."""
         if not self.exist:
             return False
         timeout_ms = self._timeout_ms(f"{method} {_ORIGIN.sub('', str(name))}")
         return timeout_ms > self._timeouts.request_ms and waited_ms <= timeout_ms
 
     def may_be_in_time(self, waited_ms: float) -> bool:
-        """The same for a custom client's request, which has no name until it ends."""
+        """Like `is_in_time`, for a custom client's request, which has no name until it ends."""
         return self.exist and waited_ms <= self._timeouts.longest_ms

@@ -23,12 +23,14 @@ from faultlab.load.service.errors import Source
 from faultlab.load.service.masking import SECRETS
 
 SCHEDSTAT: Final = Path("/proc/thread-self/schedstat")
-"""Its second number is the time that the thread has waited for a core."""
+"""The file whose second number is the time that the thread has waited for a core."""
 MOST_SAMPLES: Final = 20_000
-"""Of a longer stall, only the last quarter of an hour is looked at."""
+"""The limit on stored samples. Only the last quarter of an hour of a longer stall is examined."""
 SAMPLE_AWAITED_NS: Final = 2_000_000_000
 LOGGED_AFTER_NS: Final = 10_000_000_000
-"""A call that never returns lets the load serve nothing, so its line is written to the log."""
+"""After a stall this long, its line is written to the log: a call that never returns lets the load serve
+nothing.
+"""
 MAX_PAGE_FAULT_NS: Final = 200_000_000
 """The longest delay that one major page fault explains."""
 MAX_WAITS_WITH_GIL: Final = 10
@@ -54,17 +56,20 @@ class _Counters(NamedTuple):
 
 
 class LoopWatch:
-    """Watches one process. Make it in the main thread, after Locust has forked its workers."""
+    """Detects stalls of one process's event loop.
+
+    Create it in the main thread, after Locust has forked its workers.
+    """
 
     def __init__(self, source: Source, is_running: Callable[[], bool], note: Callable[[Stall], None]) -> None:
-        """`note` gets each stall during which `is_running`. Needs SCHEDSTAT."""
+        """`on_stall` gets each stall that began while `is_running` was true. It needs the file SCHEDSTAT."""
         self._source, self._is_running, self._note = source, is_running, note
         self._main = _thread_id()
         self._cpu_clock = time.pthread_getcpuclockid(self._main)
         self._schedstat = os.open(SCHEDSTAT, os.O_RDONLY)
         self._samples: deque[Sample] = deque(maxlen=MOST_SAMPLES)
         self._due_ns = time.monotonic_ns()
-        """When the loop should next wake `_beat`."""
+        """When the loop should next wake `_measure_delays`."""
 
     def start(self) -> None:
         _start_thread(self._sample, ())
@@ -97,12 +102,12 @@ class LoopWatch:
             _sleep(SAMPLE_NS / 1e9)
             # If a call has held the GIL, this thread gets it as that call returns, still at the same line.
             now, due_ns = self._counters(own_schedstat), self._due_ns
-            place, greenlet = self._locate() if now.at_ns > due_ns else (None, 0)
-            self._samples.append(_between(before, now, place, greenlet))
+            location, greenlet = self._locate() if now.at_ns > due_ns else (None, 0)
+            self._samples.append(_between(before, now, location, greenlet))
             before = now
-            if place and now.at_ns - due_ns > LOGGED_AFTER_NS and logged_ns != due_ns:
+            if location and now.at_ns - due_ns > LOGGED_AFTER_NS and logged_ns != due_ns:
                 logged_ns = due_ns
-                where = f"{place.file}, line {place.line}"
+                where = f"{location.file}, line {location.line}"
                 text = f"the load has stood still for {(now.at_ns - due_ns) / 1e9:.0f} s, in {where}\n"
                 os.write(2, text.encode(errors="replace"))  # Python's own streams have gevent's locks.
 
@@ -117,7 +122,9 @@ class LoopWatch:
         )
 
     def _locate(self) -> tuple[Place | None, int]:
-        """Where the main thread is, and in which greenlet."""
+        """Returns the main thread's line in the user's code and its greenlet's id; (None, 0) if it is
+        elsewhere.
+        """
         innermost = frame = sys._current_frames().get(self._main)
         while frame is not None and not self._source.has(frame.f_code.co_filename):
             if frame.f_code.co_filename.startswith(_LAB):
@@ -129,10 +136,10 @@ class LoopWatch:
         library = "" if frame is innermost else str(innermost.f_globals.get("__name__")).partition(".")[0]
         if library in ("", "sqlalchemy", "django") and _calls_psycopg2(innermost):
             library = "psycopg2"
-        place = Place(SECRETS.mask(file), frame.f_lineno or frame.f_code.co_firstlineno, library)
+        location = Place(SECRETS.mask(file), frame.f_lineno or frame.f_code.co_firstlineno, library)
         while frame.f_back is not None:
             frame = frame.f_back
-        return place, id(frame)
+        return location, id(frame)
 
 
 def _between(before: _Counters, now: _Counters, place: Place | None, greenlet: int) -> Sample:
@@ -164,7 +171,11 @@ def _queued_ns(schedstat: int) -> int:
 
 
 def _calls_psycopg2(frame: FrameType) -> bool:
-    """Its cursors are written in C and have no frames, so the names that their caller uses must tell."""
+    """Returns whether the frame seems to make a blocking psycopg2 call.
+
+    psycopg2's cursors are written in C and have no frames, so only the names that their caller uses can show
+    it.
+    """
     extensions = sys.modules.get("psycopg2.extensions")
     wait_callback = getattr(extensions, "get_wait_callback", None)
     if wait_callback is None or wait_callback() is not None:

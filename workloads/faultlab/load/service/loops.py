@@ -8,14 +8,16 @@ from faultlab.load.service.assertions import nodes_of
 
 @cache
 def repeats_until_done(file: str, line: int) -> tuple[bool, ...]:
-    """For each loop around this line: whether it can end because an attempt has succeeded."""
-    found = []
+    """Returns, for each loop around this line, whether it can end because an attempt has succeeded."""
+    are_retries: list[bool] = []
     for node in nodes_of(file):
         if not isinstance(node, ast.While | ast.For | ast.ListComp | ast.SetComp | ast.DictComp):
             continue
         if node.lineno <= line <= (node.end_lineno or node.lineno):
-            found.append(isinstance(node, ast.While) or (isinstance(node, ast.For) and _ends_early(node)))
-    return tuple(found)
+            are_retries.append(
+                isinstance(node, ast.While) or (isinstance(node, ast.For) and _ends_early(node))
+            )
+    return tuple(are_retries)
 
 
 def _ends_early(loop: ast.For) -> bool:

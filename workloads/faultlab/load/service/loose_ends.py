@@ -16,9 +16,9 @@ from faultlab.load.service.errors import Source
 from faultlab.load.service.loops import repeats_until_done
 
 MOST_FAILURES: Final = 20
-"""The latest ones of each assertion are kept."""
+"""The number of latest failures that are kept for each assertion."""
 _RUNNERS: Final = ("threading.", "concurrent.futures.", "multiprocessing.", "asyncio.", "gevent.")
-"""These run a function in the background, and keep or print what it raises."""
+"""The modules that run a function in the background, and keep or print what it raises."""
 
 Place = tuple[str, int]
 
@@ -32,14 +32,20 @@ class Caught(NamedTuple):
 
 @dataclass
 class _Assertion:
-    """One that has failed."""
+    """An assertion that has failed at least once.
+
+    `held_last` says whether it passed the last time that it ran.
+    """
 
     failures: dict[BaseException, Caught] = field(default_factory=dict)
     held_last: bool = False
 
 
 class LooseEnds:
-    """Of one call of a listener. Make it in the listener's greenlet."""
+    """Tracks the lost failures and the unfinished checks of one call of a listener.
+
+    Create it in the listener's greenlet.
+    """
 
     def __init__(self, source: Source) -> None:
         self._source = source
@@ -58,7 +64,7 @@ class LooseEnds:
         self._running.discard(frame)
 
     def spawned(self, greenlet: Any) -> None:
-        """A greenlet will start, perhaps much later."""
+        """Records a greenlet that may assert and will start, perhaps much later."""
         if code := self._check_in(getattr(greenlet, "_run", None)):
             self._spawned.append((greenlet, code))
 
@@ -66,28 +72,31 @@ class LooseEnds:
         self._timers.append(timer)
 
     def reached(self, frame: FrameType) -> None:
-        """The assertion at the frame's line begins. It holds, unless `raised` follows."""
+        """Records that the assertion at the frame's line begins.
+
+        It has passed unless `on_exception` follows.
+        """
         if known := self._failed.get(_assertion_of(frame)):
             known.held_last = True
 
     def raised(self, frame: FrameType, error: BaseException, traceback: TracebackType | None) -> None:
-        """An exception has arisen in this frame, or has come up to it."""
-        place = _assertion_of(frame)
-        if place in self._failed:
-            self._failed[place].held_last = False
+        """Records an exception that was raised in this frame, or has propagated up to it."""
+        location = _assertion_of(frame)
+        if location in self._failed:
+            self._failed[location].held_last = False
         if not isinstance(error, AssertionError):
             return
         frames = list(self._own_frames(frame))
         if frames[-1] not in self._running:
             return
-        known = next((each for each in self._failed.values() if error in each.failures), None)
+        known = next((assertion for assertion in self._failed.values() if error in assertion.failures), None)
         if known is None:
             if failed_assertion(error, self._source.has, traceback) is None:
                 return
-            known = self._failed.setdefault(place, _Assertion())
+            known = self._failed.setdefault(location, _Assertion())
             if len(known.failures) >= MOST_FAILURES:
                 del known.failures[next(iter(known.failures))]
-        stack = [(each.f_code.co_filename, each.f_lineno) for each in frames]
+        stack = [(own_frame.f_code.co_filename, own_frame.f_lineno) for own_frame in frames]
         known.failures[error] = Caught(stack, gevent.getcurrent() is not self._greenlet)
 
     @property
@@ -95,7 +104,7 @@ class LooseEnds:
         return bool(self._failed)
 
     def unread(self) -> BaseException | None:
-        """A failure that ended a thread or a future, and that nobody asked for.
+        """Returns a failure that ended a thread or a future whose result nobody fetched, or None.
 
         If the audit caught another failure of the same assertion, it may have tried all of them again.
         """
@@ -105,7 +114,7 @@ class LooseEnds:
         return None
 
     def swallowed(self) -> BaseException | None:
-        """A failure that was caught, and that no later attempt made up for."""
+        """Returns a failure that was caught, and that no later attempt made up for, or None."""
         for assertion in self._failed.values():
             for error, caught in reversed(assertion.failures.items()):
                 if not (assertion.held_last and self._may_be_retried(error, caught)):
@@ -113,7 +122,7 @@ class LooseEnds:
         return None
 
     def still_running(self) -> str:
-        """The name of a function that may yet assert something; empty if there is none."""
+        """Returns the name of a function that may yet assert something; empty if there is none."""
         codes = [frame.f_code for frame in self._running if may_assert(frame.f_code, self._source)]
         codes += [code for greenlet, code in self._spawned if not greenlet.dead]
         waiting = (timer for timer in self._timers if not timer.finished.is_set())
@@ -121,11 +130,17 @@ class LooseEnds:
         return min((code.co_name for code in codes), default="")
 
     def _may_be_retried(self, error: BaseException, caught: Caught) -> bool:
-        """That an assertion holds for the last order says nothing about an earlier one."""
+        """Returns whether a later pass of the assertion may have been a retry of this failure.
+
+        In a loop over items it is not: that an assertion passes for the last order says nothing about an
+        earlier one.
+        """
         traceback = error.__traceback__
         if traceback is not None and not self._source.has(traceback.tb_frame.f_code.co_filename):
             return True  # A library for retries has caught it.
-        loops = [each for file, line in caught.stack for each in repeats_until_done(file, line)]
+        loops: list[bool] = []
+        for file, line in caught.stack:
+            loops += repeats_until_done(file, line)
         return any(loops) if loops else not caught.is_in_background
 
     def _check_in(self, function: Any) -> CodeType | None:
@@ -133,7 +148,7 @@ class LooseEnds:
         return code if isinstance(code, CodeType) and may_assert(code, self._source) else None
 
     def _own_frames(self, frame: FrameType | None) -> Iterator[FrameType]:
-        """From this frame outwards."""
+        """Yields the frames of the user's code, from this frame outwards."""
         while frame is not None:
             if self._source.has(frame.f_code.co_filename):
                 yield frame
@@ -145,6 +160,6 @@ def _assertion_of(frame: FrameType) -> Place:
 
 
 def _catcher_of(error: BaseException) -> str:
-    """The module that caught the error last, with a dot at its end. A traceback begins there."""
+    """Returns the module that caught the error last, with a dot at its end. A traceback begins there."""
     traceback = error.__traceback__
     return f"{traceback.tb_frame.f_globals.get('__name__')}." if traceback else ""

@@ -92,7 +92,7 @@ class LoadSecrets:
         finder.mask(" ".join([locustfile.index_url or "", *locustfile.requirements]))
         for path, content in files.items():
             mask_file(finder, path, content)
-        # The operator knows no value from a Secret, so the stored manifest shows one that an endpoint has.
+        # The operator knows no value from a Secret, so the stored manifest shows one that is in an endpoint.
         as_the_operator = Masker(finder.values if self._endpoints else (), self._names, host)
         self._public = " ".join([host, *map(as_the_operator.mask, self._endpoints)])
         self._values += from_secrets.values
@@ -108,9 +108,9 @@ class LoadSecrets:
         self._names.update(declared)
         finder = Finder(self._names)
         for name, value in (*options.items(), *os.environ.items()):
-            for each in value if isinstance(value, list) else [value]:
-                if isinstance(each, str | int):
-                    finder.mask_value(name, str(each))
+            for element in value if isinstance(value, list) else [value]:
+                if isinstance(element, str | int):
+                    finder.mask_value(name, str(element))
         self._use(finder)
         for endpoint in self._endpoints:  # These get the first numbers, as in the stored manifest.
             self.mask_name(endpoint)
@@ -124,7 +124,7 @@ class LoadSecrets:
 
 def _listed_in(variable: str) -> list[str]:
     with suppress(ValueError, TypeError):
-        return [str(each) for each in json.loads(variable)]
+        return [str(element) for element in json.loads(variable)]
     return []
 
 
@@ -132,7 +132,7 @@ SECRETS: Final = LoadSecrets()
 
 
 def placeholder_problem(locustfile: Locustfile) -> str:
-    """Why the load cannot run with these variables and settings; empty if no masked value is left."""
+    """Returns why the load cannot run with these variables and settings; empty if no masked value is left."""
     from_secrets = secret_variables()
     values = {f"env.{name}": value for name, value in locustfile.env.items() if name != ENDPOINTS}
     for name, value in locustfile.settings.items():
@@ -190,7 +190,7 @@ def _mask_strings(node: Any) -> Any:
     if isinstance(node, dict):
         return {key: _mask_strings(value) for key, value in node.items()}
     if isinstance(node, list):
-        return [_mask_strings(item) for item in node]
+        return [_mask_strings(element) for element in node]
     return SECRETS.mask(node) if isinstance(node, str) else node
 
 

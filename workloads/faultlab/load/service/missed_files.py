@@ -7,6 +7,7 @@ import glob
 import os
 from collections.abc import Callable, Iterable, Sequence
 from fnmatch import fnmatchcase
+from itertools import chain
 from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple
 
@@ -15,11 +16,11 @@ from faultlab.contract.locustfile.left_behind import Access, LeftBehind, Miss, R
 
 MOST_INCLUDES: Final = 5
 _PRIVATE: Final = frozenset({Reason.CREDENTIAL, Reason.HIDDEN})
-"""Libraries look for such files on their own, and wildcards match them by accident."""
+"""The reasons of files that libraries look for on their own, and that wildcards match by accident."""
 _PROJECT_FILES: Final = frozenset(
     {"pyproject.toml", "setup.py", "setup.cfg", "tox.ini", "pytest.ini", "locust.conf"}
 )
-"""Libraries look for these too."""
+"""Configuration files that libraries look for on their own."""
 
 
 class Request(NamedTuple):
@@ -27,25 +28,28 @@ class Request(NamedTuple):
 
     access: Access
     path: str
-    """As given, so possibly relative. For an import: the module's path without `.py`."""
+    """The path as given, so possibly relative. For an import it is the module's path without `.py`."""
     working_directory: str
     by_library: bool = False
     """Whether a library asked, which the user's code had called."""
 
 
 class MissedFiles:
-    """Create it when the load's files are laid out below `root`, and before the user's code runs."""
+    """Matches the user's file accesses against the files that were not sent.
+
+    Create it when the load's files are laid out below `root`, and before the user's code runs.
+    """
 
     def __init__(self, left: LeftBehind, root: Path) -> None:
         self._pod_root = str(root)
         self._root, self._command_folder = _name(left.root), _name(left.command_folder)
         self._files = {_name(path): reason for path, reason in left.files.items()}
         self._unlisted = {_name(path): reason for path, reason in left.folders.items()}
-        self._folders = {folder for name in self._files for folder in _parents(name)}
+        self._folders = set(chain.from_iterable(map(_parents, self._files)))
         self._sent = {self._name_of(str(path)) for path in root.rglob("*") if path.is_file()}
-        self._sent_folders = {folder for name in self._sent for folder in _parents(name)}
+        self._sent_folders = set(chain.from_iterable(map(_parents, self._sent)))
         # `..` stops at the pod's `/`, where it may climb on to one of these on the user's machine.
-        self._above_pod = [each for each in _parents(self._name_of("/")) if each.startswith(_name("."))]
+        self._above_pod = [folder for folder in _parents(self._name_of("/")) if folder.startswith(_name("."))]
         absolute = {os.path.expanduser(path): _name(name) for path, name in left.absolute.items()}
         self._absolute = {path: name for path, name in absolute.items() if not _finds_something(path)}
 
@@ -57,21 +61,21 @@ class MissedFiles:
         path = os.path.normpath(os.path.join(request.working_directory, request.path))
         if request.access != "import" and (absolute := self._absolute_for(path, request.access)):
             return absolute, [absolute]
-        asked = [self._name_of(path)]
+        candidates = [self._name_of(path)]
         if not os.path.isabs(request.path):
             # The pod may work in the Locust file's folder, where plain Locust works in the command's.
             elsewhere = os.path.normpath(os.path.join(self._command_folder, request.path))
-            if not self._was_sent(asked[0], request.access):
-                asked.append(elsewhere)
+            if not self._was_sent(candidates[0], request.access):
+                candidates.append(elsewhere)
         if not path.startswith(self._pod_root):
-            asked += [folder + path for folder in self._above_pod]
-        for name in asked:
+            candidates += [folder + path for folder in self._above_pod]
+        for name in candidates:
             missed = self._missed(request.access, name)
             if request.by_library:
-                missed = [each for each in missed if self._is_data(each)]
+                missed = [missed_name for missed_name in missed if self._is_data(missed_name)]
             if missed:
                 return name, missed
-        return asked[0], []
+        return candidates[0], []
 
     def still_missed(self, access: Access, asked: str, names: Sequence[str]) -> list[str]:
         """Returns the names without those that the load has since made itself."""
@@ -92,26 +96,28 @@ class MissedFiles:
         if asked in self._absolute:
             typed = self._typed(self._absolute[asked])
             return Miss(access, asked[:LONGEST_PATH], file, line, typed, Reason.ABSOLUTE, 1, (typed,))
-        shown = os.path.basename(asked) if access == "import" else self._typed(asked)
-        shown = shown[:LONGEST_PATH]
+        display_path = os.path.basename(asked) if access == "import" else self._typed(asked)
+        display_path = display_path[:LONGEST_PATH]
         first = names[0]
         include = tuple(map(self._typed, self._to_include(access, asked, names)))
-        return Miss(access, shown, file, line, self._typed(first), self._reason(first), len(names), include)
+        return Miss(
+            access, display_path, file, line, self._typed(first), self._reason(first), len(names), include
+        )
 
     def _absolute_for(self, path: str, access: Access) -> str | None:
         """Returns the absolute path or pattern of the code that this request is for, if the pod lacks it."""
         parts = PurePosixPath(path).parts
-        for each in self._absolute:
-            if path == each or _matches(parts, PurePosixPath(each).parts):
-                return each
+        for known in self._absolute:
+            if path == known or _matches(parts, PurePosixPath(known).parts):
+                return known
         # A test for a file in such a folder may well fail on the user's machine too.
-        folders = (each for each in _parents(path) if each in self._absolute and access != "probe")
+        folders = (folder for folder in _parents(path) if folder in self._absolute and access != "probe")
         return next(folders, None)
 
     def _missed(self, access: Access, name: str) -> list[str]:
         if access == "import":
-            modules = [each for each in (f"{name}/__init__.py", f"{name}.py") if each in self._files]
-            return modules[:1] or [each for each in self._below(name) if each.endswith(".py")]
+            modules = [module for module in (f"{name}/__init__.py", f"{name}.py") if module in self._files]
+            return modules[:1] or [file for file in self._below(name) if file.endswith(".py")]
         if access == "list":
             # A subfolder that is missing altogether is missing from the listing too.
             return self._wanted(name, self._absent_entries(name, lambda _: True))
@@ -136,7 +142,7 @@ class MissedFiles:
     def _wanted(self, folder: str, names: list[str], *, is_choosy: bool = False) -> list[str]:
         """Picks from what a listing or a wildcard would have found the files that the code probably uses.
 
-        `is_choosy` says that the request itself has already picked them, as `*.csv` does.
+        `is_selective` says that the request itself has already picked them, as `*.csv` does.
         """
         ordinary = [name for name in names if self._files[name] not in _PRIVATE]
         if folder not in self._sent_folders:
@@ -155,7 +161,7 @@ class MissedFiles:
 
     def _absent_entries(self, folder: str, is_listed: Callable[[str], bool]) -> list[str]:
         """Returns the files in this folder, and all those in its subfolders that the pod does not have."""
-        absent = []
+        absent: list[str] = []
         for name in self._below(folder):
             entry = PurePosixPath(name).relative_to(folder).parts[0]
             if is_listed(entry) and os.path.join(folder, entry) not in self._sent_folders:
@@ -169,21 +175,30 @@ class MissedFiles:
         return sorted(name for name in self._files if name.startswith(prefix))
 
     def _unlisted_around(self, name: str) -> list[str]:
-        """A folder that is too large to list, and of which nothing was sent, stands for its files."""
+        """Returns, in a list, the innermost enclosing folder that was too large to list and of which nothing
+        was sent.
+
+        Such a folder represents its files.
+        """
         around = (name, *_parents(name))
-        return [each for each in around if each in self._unlisted and each not in self._sent_folders][:1]
+        return [folder for folder in around if folder in self._unlisted and folder not in self._sent_folders][
+            :1
+        ]
 
     def _was_sent(self, name: str, access: Access) -> bool:
         if access == "glob":
             parts = PurePosixPath(name).parts
-            return any(_matches(PurePosixPath(each).parts, parts) for each in self._sent)
+            return any(_matches(PurePosixPath(sent).parts, parts) for sent in self._sent)
         return name in self._sent or name in self._sent_folders
 
     def _is_data(self, name: str) -> bool:
         return self._reason(name) not in _PRIVATE and os.path.basename(name) not in _PROJECT_FILES
 
     def _endings_written(self, folder: str) -> set[str]:
-        """If the load has made this folder and written logs there, the logs left behind are older output."""
+        """Returns the extensions of the files in a folder that the load has created itself.
+
+        If the load has written logs there, the logs that were left behind are only older output.
+        """
         if folder in self._sent_folders:
             return set()
         try:
@@ -192,6 +207,7 @@ class MissedFiles:
             return set()
 
     def _to_include(self, access: Access, asked: str, names: Sequence[str]) -> Iterable[str]:
+        """Returns the paths or patterns that the user should pass to `--include`."""
         if len(names) <= MOST_INCLUDES or self._reason(names[0]) in _PRIVATE:
             return names[:MOST_INCLUDES]  # A pattern does not send a credential.
         if access == "glob" and _ending(asked):
@@ -213,11 +229,15 @@ class MissedFiles:
         return os.path.normpath(os.path.join(self._pod_root, os.path.relpath(name, self._root)))
 
     def _typed(self, name: str) -> str:
+        """Returns the path as the user would type it, relative to the folder in which the command ran."""
         return os.path.relpath(name, self._command_folder)
 
 
 def _name(path: str) -> str:
-    """The padding gives `..` somewhere to go, so that a path out of the listed tree cannot wrap into it."""
+    """Converts a path of `LeftBehind` to a name.
+
+    The padding keeps `..` from wrapping a path back into the tree.
+    """
     return os.path.normpath("/_" * 8 + f"/{path}")
 
 

@@ -1,4 +1,4 @@
-"""Numbers the secrets in requests' names alike in all processes of a load."""
+"""Numbers the secrets in requests' names consistently across all processes of a load."""
 
 import fcntl
 import hashlib

@@ -17,14 +17,14 @@ import gevent
 JOINED_NS: Final = 1_000_000_000
 """Spans that are closer than this become one."""
 MOST_SPANS: Final = 1000
-"""The last one then grows."""
+"""The limit on spans. Once it is reached, the last span grows."""
 LOOKUP_EVERY_NS: Final = 1_000_000_000
 REPORT_LAG_NS: Final = 5_000_000
 """A custom client reports a request just after its end, so its start is taken to be a little too late."""
 
 
 class OldConnections:
-    """Follows the connections and requests of one process. Times are of `time.monotonic_ns()`."""
+    """Follows the connections and requests of one process. Times are values of `time.monotonic_ns()`."""
 
     def __init__(self, host: str, port: int) -> None:
         self._host, self._port = host, port
@@ -39,7 +39,10 @@ class OldConnections:
         self._spans: list[list[int]] = []
 
     def install(self) -> None:
-        """Sees the sockets of Python. A client in C, such as gRPC's, counts as keeping its connections."""
+        """Patches Python's sockets to see new connections.
+
+        A client in C, such as gRPC's, counts as keeping its own.
+        """
         connect: Callable[[Any, Any], None] = socket.socket.connect
 
         @wraps(connect)
@@ -59,7 +62,7 @@ class OldConnections:
         self._look_up_soon()
 
     def requested(self, greenlet: Any, begin_ns: int, end_ns: int, *, succeeded: bool) -> None:
-        """Takes a request that this greenlet has ended, and that is recorded."""
+        """Accounts for a recorded request that this greenlet has ended."""
         if self._unreported and (failed := self._failed.pop(greenlet, None)):
             del self._unreported[id(failed)]
             if failed[0] < begin_ns:
@@ -69,7 +72,10 @@ class OldConnections:
             self._add(end_ns, end_ns)
 
     def spans(self, zero_ns: int) -> tuple[tuple[int, int], ...]:
-        """When requests succeeded without a new connection, or connections failed without a request."""
+        """Returns when requests succeeded without a new connection, or connections failed without a request.
+
+        Each span is a first and a last time, relative to `zero_ns`.
+        """
         spans = (*self._spans, *self._unreported.values())
         return tuple((first - zero_ns, last - zero_ns) for first, last in spans)
 
@@ -97,12 +103,12 @@ class OldConnections:
             self._add(now_ns, now_ns)
 
     def _look_up_soon(self) -> None:
-        """In the background, so that no request waits for it."""
+        """Resolves the Service's addresses in the background, so that no request waits for it."""
         if time.monotonic_ns() - self._looked_up_ns > LOOKUP_EVERY_NS:
             self._looked_up_ns = time.monotonic_ns()
             gevent.spawn(self._look_up)
 
     def _look_up(self) -> None:
         with suppress(OSError):
-            found = socket.getaddrinfo(self._host, self._port, type=socket.SOCK_STREAM)
-            self._addresses.update(str(each[4][0]) for each in found)
+            infos = socket.getaddrinfo(self._host, self._port, type=socket.SOCK_STREAM)
+            self._addresses.update(str(info[4][0]) for info in infos)

@@ -9,38 +9,43 @@ from faultlab.load.service.error_kinds import causes, class_names, classify, grp
 from faultlab.load.service.masking import SECRETS
 
 LONGEST: Final = 200
-"""Characters of an error's details."""
+"""The most characters of an error's details."""
 
 
 def failure(exception: object, status: int | None) -> tuple[EventType, str]:
-    """Returns the type of the completion and its error. `status` is the answer's, if one came."""
+    """Returns the type of the completion and its error. `status` is the response's, if any."""
     kind = classify(exception, has_status=status is not None)
     if kind == "status" and (status := status or status_in(exception)):
         return "fail", f"status: {status}"
     if kind in ("notSent", "timeout", "broken"):
         # Libraries read a body while they handle a miss of their own cache, which is then chained as a cause.
-        telling = [each for each in causes(exception) if not isinstance(each, AttributeError | KeyError)]
-        cause = _describe(telling[-1] if telling else exception)
+        informative = [
+            error for error in causes(exception) if not isinstance(error, AttributeError | KeyError)
+        ]
+        cause = _describe(informative[-1] if informative else exception)
         if kind == "timeout":
             return "info", f"timeout: {cause}"
         return "fail" if kind == "notSent" else "info", f"connection: {cause}"
     if kind == "unclassified":
         return "fail", f"{UNCLASSIFIED}{_describe(exception)}"
-    own_words = class_names(exception) & {"ResponseError", "CatchResponseError"}
-    return "fail", f"rejected: {_short(exception) if own_words else _describe(exception)}"
+    has_own_message = class_names(exception) & {"ResponseError", "CatchResponseError"}
+    return "fail", f"rejected: {_short(exception) if has_own_message else _describe(exception)}"
 
 
 def rejection(exception: BaseException, explained: str) -> str:
-    """The error of a request that fails because its task raised. `explained` says what, and where."""
+    """Returns the error of a request that fails because its task raised.
+
+    `explained` says what was raised, and where.
+    """
     kind = classify(exception)
     is_of_a_client = kind == "status" or any(
-        type(each).__module__ != "builtins" or grpc_code(each) for each in causes(exception)
+        type(cause).__module__ != "builtins" or grpc_code(cause) for cause in causes(exception)
     )
     return f"{UNCLASSIFIED if is_of_a_client and kind != 'rejected' else 'rejected: '}{_short(explained)}"
 
 
 def is_unanswered(exception: BaseException) -> bool:
-    """Whether the exception means that no whole answer came: a timeout, or trouble with the connection."""
+    """Returns whether the exception means that no complete response came: a timeout or connection error."""
     return classify(exception) in ("notSent", "timeout", "broken")
 
 

@@ -19,20 +19,20 @@ from faultlab.load.service.file_watch import FileWatch
 
 
 def working_copy(locustfile: Locustfile, data_dir: Path) -> Source:
-    """Where the file runs: in a folder that it can write to."""
+    """Returns the location of the copy that runs, which is in a folder that it can write to."""
     root = data_dir / "locustfile"
     return Source(root / (locustfile.place or Path(locustfile.path).name), root)
 
 
 def config_file(data_dir: Path) -> Path:
-    """Where `prepare` puts the user's settings for Locust."""
+    """Returns the file in which `prepare` puts the user's settings for Locust."""
     return data_dir / "locust.toml"
 
 
 def prepare(locustfile: Locustfile, data_dir: Path) -> None:
-    """Lays out the load's files and settings, works there from now on, and provides its packages.
+    """Lays out the load's files and settings, provides its packages, and changes into its working directory.
 
-    Raises Unusable.
+    Raises `LocustfileError`.
     """
     copy = working_copy(locustfile, data_dir)
     working_directory = copy.root / (locustfile.working_directory or "")

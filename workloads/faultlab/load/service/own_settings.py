@@ -2,6 +2,7 @@
 
 import json
 import os
+from itertools import product
 from pathlib import Path
 from typing import Final
 
@@ -17,18 +18,22 @@ from faultlab.contract.locustfile.settings import (
 from faultlab.load.service.errors import Unusable
 
 _set_aside: Final[list[str]] = []
-"""Like Locust's settings, this is the process's. Workers inherit it."""
+"""The names of the ignored settings.
+
+Like Locust's settings they are global to the process, and workers inherit them.
+"""
 
 
 def set_aside() -> tuple[str, ...]:
-    """The names of the user's settings and variables that have no effect."""
+    """Returns the names of the user's settings and variables that have no effect."""
     return tuple(dict.fromkeys(_set_aside))
 
 
 def write_config(locustfile: Locustfile, folders: list[Path], target: Path) -> None:
     """Replaces the configuration files in these folders by `target`, a TOML file. Raises Unusable."""
     settings: dict[str, str] = {}
-    for file in (folder / name for folder in folders for name in CONFIG_FILES):
+    for folder, file_name in product(folders, CONFIG_FILES):
+        file = folder / file_name
         try:
             found = read_settings(file.name, file.read_bytes()) if file.is_file() else {}
         except BadSettings as error:
@@ -47,7 +52,10 @@ def write_config(locustfile: Locustfile, folders: list[Path], target: Path) -> N
 
 
 def set_variables(locustfile: Locustfile, host: str) -> None:
-    """To be called before the file is imported, which may read any of them, and build URLs from the host."""
+    """Sets the file's environment variables.
+
+    Call it before the import, which may read them and build URLs from the host.
+    """
     os.environ.update(locustfile.env)
     if os.environ.get(HOST_VARIABLE, host) != host:
         _set_aside.append(HOST_VARIABLE)
@@ -55,7 +63,10 @@ def set_variables(locustfile: Locustfile, host: str) -> None:
 
 
 def remove_lab_variables(host: str) -> None:
-    """To be called after the import, which may have set more, as `load_dotenv` does."""
+    """Removes the variables that the lab controls.
+
+    Call it after the import, which may have set more, as `load_dotenv` does.
+    """
     for name in LAB_VARIABLES:
         value = os.environ.pop(name, None)
         if value is not None and (name, value) != (HOST_VARIABLE, host):
@@ -70,8 +81,8 @@ def _list_or_text(value: str) -> str | list[str]:
     try:
         items = json.loads(value)
     except (ValueError, RecursionError):
-        return [item.strip() for item in value[1:-1].split(",")]
-    return [item if isinstance(item, str) else json.dumps(item) for item in items]
+        return [element.strip() for element in value[1:-1].split(",")]
+    return [element if isinstance(element, str) else json.dumps(element) for element in items]
 
 
 def _toml(value: str | list[str]) -> str:

@@ -30,14 +30,18 @@ def provide(requirements: Sequence[str], index_url: str | None, folder: Path) ->
 
 
 def folders_for(requirements: Sequence[str], index_url: str | None, folder: Path, field: str) -> list[str]:
-    """Returns what must precede `sys.path` for the requirements to be importable, and asks no index if all
-    are installed. `field` is the one of the load that has them. Raises Unusable."""
+    """Installs the requirements that are missing, and returns the folders that must precede `sys.path`.
+
+    It contacts no index if all are installed. `field` names the load's field that has the requirements, for
+    messages. Raises `LocustfileError`.
+    """
     if not _missing(requirements, sys.path, field):
         return []
-    beforehand = [str(Path(each) / "site") for each in [os.environ.get(INSTALLED_VARIABLE)] if each]
-    missing = _missing(requirements, [*beforehand, *sys.path], field)
+    installed_dir = os.environ.get(INSTALLED_VARIABLE)
+    preinstalled = [str(Path(installed_dir) / "site")] if installed_dir else []
+    missing = _missing(requirements, [*preinstalled, *sys.path], field)
     if not missing:
-        return beforehand
+        return preinstalled
     if problem := _install(requirements, index_url, folder):
         names = " ".join(f"'{text}'" for text in missing)
         # A node that has tried reaches more than the pod does, so its reason says more.
@@ -61,19 +65,22 @@ def _is_installed(wanted: Requirement, path: list[str], depth: int = 0) -> bool:
     """Whether a fitting version is there, with the packages of the extras that are asked for."""
     if depth == 0 and wanted.marker is not None and not wanted.marker.evaluate({"extra": ""}):
         return True
-    found = next(iter(importlib.metadata.distributions(name=wanted.name, path=path)), None)
-    if found is None or not wanted.specifier.contains(found.version, prereleases=True):
+    distribution = next(iter(importlib.metadata.distributions(name=wanted.name, path=path)), None)
+    if distribution is None or not wanted.specifier.contains(distribution.version, prereleases=True):
         return False
-    return depth > 0 or all(
-        _is_installed(needed, path, depth + 1)
-        for extra in wanted.extras
-        for needed in map(Requirement, found.requires or ())
-        if needed.marker is not None and needed.marker.evaluate({"extra": extra})
-    )
+    if depth > 0:
+        return True
+    for extra in wanted.extras:
+        for needed in map(Requirement, distribution.requires or ()):
+            is_of_extra = needed.marker is not None and needed.marker.evaluate({"extra": extra})
+            if is_of_extra and not _is_installed(needed, path, depth + 1):
+                return False
+    return True
 
 
 def index_options(index_url: str | None) -> list[str]:
-    """pip ignores an index over plain HTTP, such as a mirror inside the cluster, unless it is trusted.
+    """Returns pip's options for the index. pip ignores one over plain HTTP, such as a local mirror, unless it
+    is trusted.
 
     Without `index_url`, pip reads its own variable, whose login then stays out of the list of processes.
     """
@@ -88,7 +95,7 @@ def index_options(index_url: str | None) -> list[str]:
 
 
 def _install(requirements: Sequence[str], index_url: str | None, folder: Path) -> str:
-    """Returns pip's complaint; empty if it succeeded."""
+    """Runs pip, and returns its error message; empty if it succeeded."""
     folder.mkdir(parents=True, exist_ok=True)
     constraints = folder / "constraints.txt"
     constraints.write_text("".join(f"{name}=={importlib.metadata.version(name)}\n" for name in PINNED))
@@ -122,7 +129,7 @@ def _install(requirements: Sequence[str], index_url: str | None, folder: Path) -
 def main() -> None:
     """`python -m faultlab.load.service.packages FOLDER REQUIREMENT...` installs them beforehand.
 
-    It leaves the folder empty if the lab's own environment has them all. Exits 1 with pip's complaint.
+    It leaves the folder empty if the lab's own environment has them all. Exits 1 with pip's error.
     """
     folder, requirements = Path(sys.argv[1]), sys.argv[2:]
     folder.mkdir(parents=True, exist_ok=True)

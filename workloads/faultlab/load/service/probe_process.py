@@ -24,8 +24,11 @@ from faultlab.contract.connections import PATIENCE_MS, Outcome
 from faultlab.contract.probe_ports import PROBE_PORTS, PROBES_PER_S
 
 INTERVAL_S: Final = 1 / PROBES_PER_S
-"""A port's turn then comes every 200 s. That outlasts TIME_WAIT, and the 120 s for which conntrack would send
-a connection from the same port to the same pod again, even to one that is gone."""
+"""The time between attempts, with which each port is reused every 200 s.
+
+That outlasts TIME_WAIT, and the 120 s for which conntrack would send a connection from the same port to the
+same pod again, even to one that is gone.
+"""
 STEP_MS: Final = 250
 """The resolution of the time that an attempt has waited."""
 MOST_AT_ONCE: Final = 64
@@ -40,15 +43,17 @@ Address = tuple[socket.AddressFamily, Any]
 
 
 def addresses_of(host: str, port: int) -> list[Address]:
-    """Empty if the name has none, like that of a headless Service without ready pods."""
+    """Returns the host's addresses; none if the name has none, like that of a headless Service without ready
+    pods.
+    """
     for _ in range(2):  # One lookup may fail because /etc/hosts is being rewritten, or a datagram was lost.
         with suppress(socket.gaierror):
-            return [(each[0], each[4]) for each in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)]
+            return [(info[0], info[4]) for info in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)]
     return []
 
 
 class Probe:
-    """Makes attempts, several at a time if answers are slow."""
+    """Makes connection attempts, several at a time if the service is slow."""
 
     def __init__(self, resolve: Callable[[], Sequence[Address]], ports: Sequence[int] = PROBE_PORTS) -> None:
         self.stopping = threading.Event()
@@ -57,9 +62,9 @@ class Probe:
         self._ports = itertools.cycle(ports)
 
     def attempt(self) -> tuple[int, Outcome, int]:
-        """Returns when it began, how it ended, and how many ms it waited.
+        """Tries to connect once. Returns when the attempt began, how it ended, and how many ms it waited.
 
-        Raises OSError if the trouble is the pod's own, such as a lack of ports.
+        Raises OSError if the cause is local to the pod, such as a lack of ports.
         """
         began_ns, addresses = time.monotonic_ns(), self._resolve()
         if not addresses:
@@ -75,7 +80,7 @@ class Probe:
                 errors = _wait_for(pending)
                 if any(error in _ACCEPTED for error in errors.values()):
                     return began_ns, "opened", waited_ms
-                pending = [each for each in pending if each not in errors]
+                pending = [connection for connection in pending if connection not in errors]
                 if not errors and pending:
                     waited_ms += STEP_MS
                 if pending and (waited_ms >= PATIENCE_MS or self.stopping.is_set()):
@@ -119,15 +124,15 @@ def _begin(connection: socket.socket, port: int, address: Any) -> int:
 
 def _wait_for(pending: Sequence[socket.socket]) -> dict[socket.socket, int]:
     """Waits for up to a step, and returns the error numbers of the sockets that have their answer."""
-    poller, by_number = select.poll(), {each.fileno(): each for each in pending}
-    for each in pending:
-        poller.register(each, select.POLLOUT)
+    poller, by_number = select.poll(), {connection.fileno(): connection for connection in pending}
+    for connection in pending:
+        poller.register(connection, select.POLLOUT)
     answered = [by_number[number] for number, _ in poller.poll(STEP_MS if pending else 0)]
-    return {each: each.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for each in answered}
+    return {connection: connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for connection in answered}
 
 
 def _print(*fields: object) -> None:
-    """One write for each line, so that those of several threads do not mix."""
+    """Prints a line with a single write, so that the lines of several threads do not mix."""
     os.write(sys.stdout.fileno(), (" ".join(map(str, fields)) + "\n").encode())
 
 
@@ -138,11 +143,11 @@ def _print_attempt(probe: Probe) -> None:
 
 def main(host: str, port: int) -> None:
     # A headless Service whose pods are all silent takes a socket for each pod and attempt.
-    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
     probe, threads = Probe(lambda: addresses_of(host, port)), list[threading.Thread]()
     while True:
-        threads = [each for each in threads if each.is_alive()]
+        threads = [thread for thread in threads if thread.is_alive()]
         if len(threads) < MOST_AT_ONCE:
             threads.append(threading.Thread(target=_print_attempt, args=(probe,), daemon=True))
             threads[-1].start()

@@ -19,7 +19,7 @@ from faultlab.load.service.errors import Source, Unusable, explain
 
 
 def users_of(source: Source, request_failed: Callable[[], bool]) -> dict[str, Any]:
-    """The user classes by name; none if the file has no tests. Raises Unusable.
+    """Returns a user class for each test, by name; none if the file has no tests. Raises `LocustfileError`.
 
     `request_failed` says whether the latest request of the running test has failed.
     """
@@ -27,10 +27,13 @@ def users_of(source: Source, request_failed: Callable[[], bool]) -> dict[str, An
     os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
     os.environ["PYTEST_PLUGINS"] = "pytest_locust.plugin"
     try:
-        found = load_locustfile_pytest(str(source.file))
+        loaded_by_name = load_locustfile_pytest(str(source.file))
     except Exception as error:
         raise Unusable(explain(error, source)) from error
-    return {name: _user_class(name, each.functions, source, request_failed) for name, each in found.items()}
+    return {
+        name: _user_class(name, loaded.functions, source, request_failed)
+        for name, loaded in loaded_by_name.items()
+    }
 
 
 def _user_class(name: str, tests: list[Any], source: Source, request_failed: Callable[[], bool]) -> Any:

@@ -12,7 +12,10 @@ from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 MOST_PER_SECOND: Final = 200
-"""For the whole load. A closed connection keeps its port for a minute, and Linux has 28,000 of them."""
+"""The limit for the whole load.
+
+A closed connection keeps its port for a minute, and Linux has 28,000 of them.
+"""
 
 
 class Lifetimes:
@@ -27,11 +30,16 @@ class Lifetimes:
         self._second, self._replaced = 0, 0
 
     def begin(self, connection: Any) -> None:
-        """Lifetimes vary, so that users who began together do not all reconnect together."""
+        """Gives a connection a random lifetime, so that users who began together do not all reconnect
+        together.
+        """
         self._ends[connection] = self._clock() + self._longest_s * self._chance.uniform(0.5, 1)
 
     def must_close(self, connection: Any) -> bool:
-        """A connection that is not known yet is new, and begins its life."""
+        """Returns whether the connection is to be replaced now.
+
+        An unknown connection is new, and its lifetime begins.
+        """
         if connection not in self._ends:
             self.begin(connection)
             return False
@@ -45,7 +53,7 @@ class Lifetimes:
 
 
 def install(every_ms: int, workers: int) -> None:
-    """Applies to all connections that this process makes through either library from now on."""
+    """Patches both libraries, so that this process replaces its connections about every `every_ms`."""
     # Imported late: Locust has to patch `ssl` first.
     from geventhttpclient.connectionpool import ConnectionPool
     from urllib3 import HTTPConnectionPool

@@ -1,8 +1,8 @@
 """Writes requests as a history in the order of time.
 
-Locust tells of a request only once it is over: its name, and for a custom client even its start. So both
-events are made then, and wait a moment to be sorted. An event that comes even later, such as the start of a
-slow request, goes into a second file, which is sorted when the history is served.
+Locust reports a request only once it is over: its name, and for a custom client even its start. So both
+events are created then, and are buffered briefly to be sorted. An event that comes even later, such as the
+start of a slow request, goes into a second file, which is sorted when the history is served.
 """
 
 import sys
@@ -32,7 +32,10 @@ _encode_lines: Final = msgspec.json.Encoder().encode_lines
 
 
 class Lane(msgspec.Struct, gc=False):
-    """A process of the history, which has one request at a time. A user has several if it sends several."""
+    """A process of the history, which has one request at a time.
+
+    A user with concurrent requests has several.
+    """
 
     process: int
     session: int
@@ -66,7 +69,7 @@ class RequestRecorder(Recorder):
         self._service = service
         self._long_requests = long_requests or LongRequests(Timeouts())
         self.ended: list[Ended] = []
-        """Where requests are put as they end. Working on many at once costs much less."""
+        """The queue to which requests are added as they end. Processing many at once costs much less."""
         self._counted_ns = 0
         self._first_begin_ns = sys.maxsize
         self._held: list[Event] = []
@@ -86,7 +89,12 @@ class RequestRecorder(Recorder):
     def _take_in(self) -> None:
         """Counts the requests that have ended, and makes their events."""
         ended, self.ended = self.ended, []
-        zero, held, keeps, mask = self._start_ns, self._held, self._file is not None, SECRETS.mask_name
+        zero, buffered, is_recording, mask = (
+            self._start_ns,
+            self._held,
+            self._file is not None,
+            SECRETS.mask_name,
+        )
         long_requests = self._long_requests
         for lanes, method, name, begin_ns, end_ns, intended_ns, outcome, status, member, error in ended:
             member = mask(str(member))[:LONGEST_MEMBER] if member else None
@@ -98,7 +106,7 @@ class RequestRecorder(Recorder):
             self.count(outcome, self._counted_ns, latency_ms, served_by, error, waits_by_design=is_long)
             self._first_begin_ns = min(self._first_begin_ns, begin_ns)
             self.past_start_up += begin_ns - self._first_begin_ns >= START_UP_NS + ROUNDING_NS
-            if not keeps:
+            if not is_recording:
                 continue
             lane = lanes[0] if lanes and lanes[0].free_ns < begin_ns else self._other_lane(lanes, begin_ns)
             lane.free_ns, process, key = end_ns, lane.process, mask(f"{method} {name}")[:LONGEST_KEY]
@@ -109,8 +117,8 @@ class RequestRecorder(Recorder):
                 invoke.intended = intended_ns - zero
             if process != lane.session:
                 invoke.session = lane.session
-            held.append(invoke)
-            held.append(
+            buffered.append(invoke)
+            buffered.append(
                 Event(
                     process,
                     outcome,
@@ -152,13 +160,13 @@ class RequestRecorder(Recorder):
         self._take_in()
         if self._file is None or self._late_path is None:
             return
-        held = self._held
-        held.sort(key=_TIME)
-        late = bisect_left(held, self._written_until, key=_TIME)
-        due = bisect_left(held, until, late, key=_TIME)
+        buffered = self._held
+        buffered.sort(key=_TIME)
+        late = bisect_left(buffered, self._written_until, key=_TIME)
+        due = bisect_left(buffered, until, late, key=_TIME)
         if late:
             with self._late_path.open("ab") as file:
-                file.write(_encode_lines(held[:late]))
-        self._file.write(_encode_lines(held[late:due]))
-        del held[:due]
+                file.write(_encode_lines(buffered[:late]))
+        self._file.write(_encode_lines(buffered[late:due]))
+        del buffered[:due]
         self._written_until = until

@@ -49,7 +49,10 @@ def get_buffered_body(response: Any, status: int) -> Body | None:
 
 
 class _LatestByKind(Generic[_Value]):
-    """One value for each endpoint, status and error. No single endpoint or error can take all the room."""
+    """Keeps the latest value for each endpoint, status and error.
+
+    No single endpoint or error can take all the room.
+    """
 
     def __init__(self) -> None:
         self.latest: dict[tuple[str, str], _Value] = {}

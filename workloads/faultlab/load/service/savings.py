@@ -1,4 +1,4 @@
-"""Saves in Locust what the recording costs, without changing what a locustfile sees or sends."""
+"""Speeds up Locust enough to make up for the recording, without changing what a locustfile sees or sends."""
 
 import gc
 from collections.abc import Callable
@@ -13,7 +13,7 @@ MOST_URLS: Final = 1024
 
 
 def apply() -> None:
-    """To be called once everything is imported."""
+    """Tunes the garbage collector and patches the cookie jar. Call it once everything is imported."""
     gc.freeze()
     gc.set_threshold(YOUNG_OBJECTS)
     _skip_absent_cookies()
@@ -26,7 +26,7 @@ def _by_url(part_of: Callable[[Any], Any]) -> Callable[[Any], Any]:
     """Remembers the results of a function that depends only on a request's URL."""
     known: dict[str, Any] = {}
 
-    def remembered(request: Any) -> Any:
+    def cached(request: Any) -> Any:
         url = request.get_full_url()
         if url not in known:
             if len(known) >= MOST_URLS:
@@ -34,11 +34,13 @@ def _by_url(part_of: Callable[[Any], Any]) -> Callable[[Any], Any]:
             known[url] = part_of(request)
         return known[url]
 
-    return remembered
+    return cached
 
 
 def _skip_absent_cookies() -> None:
-    """Python's cookie jar takes a tenth of a fast client's time to find that there is no cookie."""
+    """Patches Python's cookie jar, which takes a tenth of a fast client's time to find that there is no
+    cookie.
+    """
     add, extract = CookieJar.add_cookie_header, CookieJar.extract_cookies
 
     @wraps(add)

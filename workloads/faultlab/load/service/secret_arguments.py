@@ -10,7 +10,7 @@ def take_from_secrets(parser: Any, **_: Any) -> None:
     """Listens to `init_command_line_parser`, after the listeners of the user's file.
 
     Locust reads a variable only for an argument that declares one. Here `LOCUST_API_TOKEN` from a Secret sets
-    `--api-token` in any case, so that the token need not stand in locust.conf.
+    `--api-token` in any case, so that the token need not appear in locust.conf.
     """
     variables = secret_variables()
     for action in parser._actions:  # argparse has no public list of them.

@@ -10,7 +10,7 @@ STOP_TIMEOUT_S: Final = 3
 
 
 def host_of(config: LoadConfig) -> str:
-    """Locust's `host`: a URL for HTTP, else NAME:PORT."""
+    """Returns Locust's `host`: a URL for HTTP, and otherwise NAME:PORT."""
     service = config.members[0]
     address = f"{url_host(service.host)}:{service.client_port}"
     if config.speaks != "http":

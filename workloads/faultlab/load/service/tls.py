@@ -11,10 +11,13 @@ from urllib3 import PoolManager
 
 
 def trust(host: str, ca_file: str, server_name: str | None) -> None:
-    """To be called before the locustfile is imported; what that sets itself (`verify`, `insecure`) wins."""
+    """Patches Locust's clients to verify `host` with the CA. Call it before the locustfile is imported.
+
+    What the locustfile sets itself (`verify`, `insecure`) takes precedence.
+    """
     os.environ["SSL_CERT_FILE"] = ca_file  # for custom clients
     FastHttpUser.insecure = False
-    named = {} if server_name is None else {"server_hostname": server_name}
+    name_option = {} if server_name is None else {"server_hostname": server_name}
     plain_init, fast_init = HttpSession.__init__, FastHttpSession.__init__
 
     @wraps(plain_init)
@@ -22,13 +25,13 @@ def trust(host: str, ca_file: str, server_name: str | None) -> None:
         plain_init(session, *arguments, **options)
         if session.base_url == host:
             session.verify = ca_file
-            if named:
-                session.mount(host, LocustHttpAdapter(PoolManager(**named)))  # type: ignore[arg-type]
+            if name_option:
+                session.mount(host, LocustHttpAdapter(PoolManager(**name_option)))  # type: ignore[arg-type]
 
     @wraps(fast_init)
     def init_fast(session: Any, *arguments: Any, **options: Any) -> None:
         if options.get("base_url") == host:
-            options.setdefault("ssl_options", {"ca_certs": ca_file, **named})
+            options.setdefault("ssl_options", {"ca_certs": ca_file, **name_option})
         fast_init(session, *arguments, **options)
 
     HttpSession.__init__, FastHttpSession.__init__ = init_plain, init_fast

@@ -9,11 +9,14 @@ from locust.dispatch import _kl_generator
 from locust.env import Environment
 
 MOST_USERS: Final = 100_000
-"""A class that needs even more is said to need so many."""
+"""A class that needs even more users is reported as needing this many."""
 
 
 class WantedClasses:
-    """Knows nothing in a worker: the master shares the users out."""
+    """Tracks the user classes that Locust is asked to run.
+
+    In a worker it sees none, since the master assigns the users.
+    """
 
     def __init__(self) -> None:
         self._choices: list[list[Any]] = []
@@ -32,7 +35,7 @@ class WantedClasses:
         environment.runner.start = start
 
     def needed_users(self) -> dict[str, int]:
-        """See `UsersReport.needed_users`."""
+        """Returns how many users each class takes until it gets one; see `UsersReport.needed_users`."""
         needed: dict[str, int] = {}
         for choice in self._choices:
             needed |= _needed_users(choice)
@@ -40,12 +43,14 @@ class WantedClasses:
 
 
 def _needed_users(classes: Sequence[Any]) -> dict[str, int]:
-    """Hands users out in Locust's order: the fixed counts first, then by weight."""
-    fixed = {each.__name__: each.fixed_count for each in classes if each.fixed_count}
-    weights = {each.__name__: each.weight for each in classes if not each.fixed_count}
+    """Returns the user count at which each class gets its first user, in Locust's order: fixed counts, then
+    weights.
+    """
+    fixed = {cls.__name__: cls.fixed_count for cls in classes if cls.fixed_count}
+    weights = {cls.__name__: cls.weight for cls in classes if not cls.fixed_count}
     order = chain(islice(_kl_generator(fixed.items()), sum(fixed.values())), _kl_generator(weights.items()))
     # Tags may have left a class without tasks.
-    waiting = {each.__name__ for each in classes if each.tasks and (each.fixed_count or each.weight > 0)}
+    waiting = {cls.__name__ for cls in classes if cls.tasks and (cls.fixed_count or cls.weight > 0)}
     needed = dict.fromkeys(sorted(waiting), MOST_USERS)
     for users, name in enumerate(islice(order, MOST_USERS), 1):
         if name in waiting:

@@ -1,6 +1,7 @@
 """Counts one process's users and the exceptions of their Locust file, for the load's `UsersReport`."""
 
 from collections.abc import Callable, Sequence
+from itertools import chain
 from typing import Final
 
 from msgspec.structs import replace
@@ -13,14 +14,14 @@ from faultlab.load.service.masking import SECRETS
 from faultlab.load.service.recorder import LONGEST_KEY
 
 MOST_KINDS: Final = 200
-"""Further kinds of exceptions are not listed. They still count as failed requests.
+"""Further kinds of exceptions are not listed, but still count as failed requests.
 
-Those at the end of the load do not, so they get as much room again.
+Exceptions at the end of the load do not count as requests, so they get as much room again.
 """
 
 
 class UserLog:
-    """`clock` is the history's, in nanoseconds."""
+    """Counts one process's users, exceptions and audits. `clock` is the history's clock, in nanoseconds."""
 
     def __init__(self, source: Source, clock: Callable[[], int]) -> None:
         self.source = source
@@ -42,19 +43,19 @@ class UserLog:
         self._exceptions: dict[tuple[str, str, int | None, str, After, bool], Raised] = {}
 
     def started(self, name: str) -> None:
-        """A user of this class begins."""
+        """Records that a user of this class has started."""
         users = self._classes.setdefault(name, UserClass(name))
         users.started += 1
         users.running += 1
 
     def dismissed(self, name: str) -> None:
-        """Locust has stopped a user, because fewer are wanted."""
+        """Records that Locust has stopped a user, because the user count was lowered."""
         users = self._classes[name]
         users.running -= 1
         users.first_dismissed_ns = users.first_dismissed_ns or self._clock()
 
     def ended(self, name: str, cause: Raised | None) -> None:
-        """A user has died of this exception, or has stopped by its own wish."""
+        """Records that a user has died of this exception or, if `cause` is None, has stopped by itself."""
         users = self._classes[name]
         users.running -= 1
         users.last_end_ns = self._clock()
@@ -117,7 +118,7 @@ class UserLog:
 
 
 def merge_reports(reports: Sequence[UsersReport]) -> UsersReport:
-    """The reports of a load's processes as one."""
+    """Merges the reports of a load's processes into one."""
     classes: dict[str, UserClass] = {}
     exceptions: list[Raised] = []
     completed: set[str] = set()
@@ -145,7 +146,7 @@ def merge_reports(reports: Sequence[UsersReport]) -> UsersReport:
                 last_end_ns=max(ends, default=None),
                 first_dismissed_ns=min(dismissals, default=None),
             )
-    exceptions.sort(key=lambda each: each.first_ns)
+    exceptions.sort(key=lambda entry: entry.first_ns)
     followed = [report.old_connections for report in reports if report.old_connections is not None]
     return UsersReport(
         tuple(classes.values()),
@@ -156,8 +157,8 @@ def merge_reports(reports: Sequence[UsersReport]) -> UsersReport:
         any(report.unfinished for report in reports),
         needed,
         tuple(misses.values()),
-        audits=tuple(audit for report in reports for audit in report.audits),
+        audits=tuple(chain.from_iterable(report.audits for report in reports)),
         may_audit=any(report.may_audit for report in reports),
         waited_s=next((report.waited_s for report in reports if report.unfinished), ENDING_LIMIT_S),
-        old_connections=tuple(span for spans in followed for span in spans) if followed else None,
+        old_connections=tuple(chain.from_iterable(followed)) if followed else None,
     )

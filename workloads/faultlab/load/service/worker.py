@@ -61,11 +61,11 @@ class UserState(msgspec.Struct):
     after: After = "nothing"
     """The outcome of that task's latest request."""
     latest: Ended | None = None
-    """That request, as the recorder got it."""
+    """The current task's latest request, as the recorder got it."""
     body: Body | None = None
     """The body of its response, which the task may still reject by raising an exception."""
     error: tuple[BaseException, Raised] | None = None
-    """That task's latest exception, with its entry in the log."""
+    """The current task's latest exception, with its entry in the log."""
 
     def begin_task(self, name: str) -> None:
         self.task, self.active_ns, self.after, self.latest, self.error = name, _now(), "nothing", None, None
@@ -76,15 +76,15 @@ class Request(msgspec.Struct, eq=False):
 
     method: Any
     name: Any
-    """As far as it is known at the start."""
+    """The request's name, as far as it is known at the start."""
     user: UserState
     begin_ns: int
     answered_ns: int = 0
-    """With `catch_response`: when the answer came, which the locustfile is now judging."""
+    """When the response came, if the locustfile is still judging it because of `catch_response`."""
     answer: Any = None
-    """With `catch_response`: Locust's ResponseContextManager."""
+    """Locust's ResponseContextManager, if the request has `catch_response`."""
     client_error: BaseException | None = None
-    """With `catch_response`: what the client found wrong, before the locustfile had its say."""
+    """The error that the client found before the locustfile judged a response with `catch_response`."""
 
 
 class ServiceWorker(BaseWorker):
@@ -116,7 +116,7 @@ class ServiceWorker(BaseWorker):
         self._first_user_ns: int | None = None
         self._users: dict[Any, UserState] = {}
         self._nobody = UserState()
-        """For requests from outside any user, such as those of event hooks."""
+        """The state for requests from outside any user, such as those of event hooks."""
         self._open: set[Request] = set()
         self._first_error: tuple[int, str] | None = None
         self._has_requested = False
@@ -157,7 +157,7 @@ class ServiceWorker(BaseWorker):
         return due_ns is not None
 
     def begin(self, greenlet: Any, method: Any, name: Any) -> Request:
-        """A request starts now."""
+        """Registers a request that starts now, and returns it."""
         self.end_setup()
         request = Request(method, name, self._users.get(greenlet) or self.user_of(greenlet), _now())
         self._open.add(request)
@@ -173,7 +173,7 @@ class ServiceWorker(BaseWorker):
         context: Any = None,
         **_: Any,
     ) -> None:
-        """The listener of Locust's `request` event."""
+        """Records a request, as the listener of Locust's `request` event."""
         greenlet = getcurrent()
         request = self.reporting.pop(greenlet, None)
         if request is None:
@@ -215,8 +215,8 @@ class ServiceWorker(BaseWorker):
         try:
             if response is not None:
                 response.raise_for_status()
-        except (Exception, gevent.Timeout) as own:
-            error = own
+        except (Exception, gevent.Timeout) as status_error:
+            error = status_error
         self.reporting[getcurrent()] = request
         self.on_request(**{**meta, "exception": error})
 
@@ -229,14 +229,18 @@ class ServiceWorker(BaseWorker):
             self._record_hung(request)
 
     def cut_off_wait(self, user: UserState) -> None:
-        """A custom client tells nothing of a request that hangs, so its user's wait is recorded instead."""
+        """Records a user's wait for a socket as a hung request, since a custom client reports nothing about
+        one.
+        """
         if user.waiting is not None:
             since_ns, function = user.waiting
             user.waiting = None
             self._record_hung(Request(TASK, function, user, since_ns))
 
     def pace(self) -> LoadPace | None:
-        """Abort and stop conditions rest on this, so it is known while users come and go, and without any."""
+        """Returns the throughput and latency, even while users come and go, since abort and stop conditions
+        need them.
+        """
         return self.recorder.pace((self._first_user_ns or self._start_ns) + SETTLED_AFTER_NS)
 
     def longest_wait_ms(self) -> float:
@@ -288,7 +292,7 @@ class ServiceWorker(BaseWorker):
             self.phase = "finished"
 
     def user_of(self, greenlet: Any) -> UserState:
-        """The user whose greenlet this is, or who has spawned it."""
+        """Returns the user that runs in this greenlet, or that has spawned it."""
         shared = getattr(greenlet, "spawn_tree_locals", None)
         user: UserState = shared.get(_LOCAL, self._nobody) if shared else self._nobody
         return user
@@ -388,18 +392,21 @@ class ServiceWorker(BaseWorker):
             if now_ns - since_ns > NO_REQUEST_NS:
                 self.give_up(f"no user has made a request: {error}")
         elif self._config.held_back and self._users and silent_ns > self._silent_ns:
-            hung = next((f"{each.method} {each.name} has no answer{_RAISE}" for each in self._open), None)
-            why = hung or "a custom client has to fire Locust's request event"
-            self.give_up(f"no request has ended within {self._silent_ns / 1e9:.0f} s: {why}")
+            hung = next(
+                (f"{request.method} {request.name} has no answer{_RAISE}" for request in self._open), None
+            )
+            reason = hung or "a custom client has to fire Locust's request event"
+            self.give_up(f"no request has ended within {self._silent_ns / 1e9:.0f} s: {reason}")
 
     def _record_forgotten(self) -> None:
-        """Locust never reports a request with `catch_response` and without a `with` block."""
+        """Records the requests with `catch_response` and no `with` block, which Locust never reports."""
         long_ago_ns = _now() - HUNG_NS
-        for request in [each for each in self._open if 0 < each.answered_ns < long_ago_ns]:
+        for request in [candidate for candidate in self._open if 0 < candidate.answered_ns < long_ago_ns]:
             if not getattr(request.answer, "_entered", False):
                 self.unreported(request, None)
 
     def _find_waits(self) -> None:
+        """Notes which users are waiting for a socket outside any known request, as custom clients do."""
         now_ns = _now()
         for greenlet, user in self._users.items():
             frame = greenlet.gr_frame

@@ -1,4 +1,4 @@
-"""Counts the errors that ended operations, apart by whether it is certain that nothing happened."""
+"""Counts the errors that ended operations, separately by whether it is certain that nothing happened."""
 
 import re
 from collections.abc import Iterable
@@ -17,7 +17,7 @@ _VARYING: Final = re.compile(r"(?<![\w-])\d(?:[\d.:]*\d)?")
 
 
 class ErrorTotal(msgspec.Struct):
-    """One error of one worker."""
+    """How often one worker had one error, and when it last did."""
 
     outcome: EventType
     error: str
@@ -49,11 +49,11 @@ def together(all_totals: Iterable[Iterable[ErrorTotal]], ahead_ms: int) -> list[
     """Merges the workers' errors, most frequent first. `ahead_ms` is the wall clock's offset from theirs."""
     sums: dict[tuple[EventType, str], tuple[int, int]] = {}
     for totals in all_totals:
-        for each in totals:
-            count, last_ns = sums.get((each.outcome, each.error), (0, 0))
-            sums[each.outcome, each.error] = count + each.count, max(last_ns, each.last_ns)
-    found = [
+        for total in totals:
+            count, last_ns = sums.get((total.outcome, total.error), (0, 0))
+            sums[total.outcome, total.error] = count + total.count, max(last_ns, total.last_ns)
+    counts = [
         ErrorCount(outcome, error, count, last_ns // 1_000_000 + ahead_ms)
         for (outcome, error), (count, last_ns) in sums.items()
     ]
-    return sorted(found, key=lambda each: -each.count)
+    return sorted(counts, key=lambda error_count: -error_count.count)

@@ -43,11 +43,11 @@ class MemberCounter:
     def report(self, now_ns: int) -> dict[str, MemberOutcomes]:
         """Returns a copy of the counters, by member."""
         awaited = set(self._member_by_process.values())
-        report = {}
+        report: dict[str, MemberOutcomes] = {}
         for member, outcomes in self._outcomes.items():
             idle_ns = now_ns - max(outcomes.served_ns, outcomes.failed_ns)
-            idle_turns = (self._completed - self._last_completion[member]) / len(self._outcomes)
-            is_addressed = member in awaited or idle_ns < MIN_IDLE_NS or idle_turns < MIN_IDLE_TURNS
+            idle_operations = (self._completed - self._last_completion[member]) / len(self._outcomes)
+            is_addressed = member in awaited or idle_ns < MIN_IDLE_NS or idle_operations < MIN_IDLE_TURNS
             report[member] = replace(outcomes, is_addressed=is_addressed)
         return report
 

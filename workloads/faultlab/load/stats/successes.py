@@ -1,7 +1,7 @@
 """Adds answered operations to Locust's statistics in batches.
 
-An event for each of them costs more than the operation does. Locust's own workers hand their numbers to their
-master as entries that it adds to its own, and so does this; errors are rare, and still come as events.
+Firing an event for each operation costs more than the operation does. Locust's own workers send their master
+entries that it adds to its own, and this module does the same. Errors are rare, and still come as events.
 """
 
 from collections import Counter
@@ -23,14 +23,14 @@ class Successes:
         self._latencies: dict[str, list[float]] = {}
 
     def add(self, name: str, latency_ms: float) -> None:
-        """One operation of this name was answered."""
+        """Buffers the latency of one successful operation with this name."""
         latencies = self._latencies.get(name)
         if latencies is None:
             latencies = self._latencies[name] = []
         latencies.append(latency_ms)
 
     def flush(self) -> None:
-        """Passes the buffered latencies to Locust; to be called every EVERY_S, and at the end."""
+        """Passes the buffered latencies to Locust; to be called every `FLUSH_INTERVAL_S`, and at the end."""
         batch, self._latencies = self._latencies, {}
         for name, latencies in batch.items():
             entry = self._entry(name, latencies)
@@ -51,9 +51,9 @@ class Successes:
 
 def _rounded(latencies: list[float]) -> dict[int, int]:
     """Builds a histogram with two significant digits, as Locust does."""
-    found: dict[int, int] = {}
+    histogram: dict[int, int] = {}
     for latency_ms, count in Counter(map(round, latencies)).items():
         digits = max(0, len(str(latency_ms)) - 2)
-        kept = round(latency_ms, -digits)
-        found[kept] = found.get(kept, 0) + count
-    return found
+        rounded = round(latency_ms, -digits)
+        histogram[rounded] = histogram.get(rounded, 0) + count
+    return histogram

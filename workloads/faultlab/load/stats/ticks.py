@@ -1,6 +1,6 @@
 """Counts outcomes by member for each quarter of a second, and sums them over workers.
 
-Ticks end at the same moments of the wall clock everywhere, so those of several workers can be added.
+Ticks end at the same instants of the wall clock everywhere, so those of several workers can be added.
 """
 
 from collections import Counter
@@ -17,12 +17,12 @@ TIMEOUT_MS: Final = 1500
 """How long a tick waits for missing workers."""
 NS_PER_MS: Final = 1_000_000
 MOST_AT_ONCE: Final = 12
-"""A process that was held up for longer has forgotten what was before."""
+"""A process that was stalled for longer no longer has the earlier completions."""
 _PLACE: Final = {"ok": 0, "fail": 1, "info": 2}
 
 
 class Tick(msgspec.Struct):
-    """The TICK_MS that end at `end_ms`, as one worker or all of them saw them."""
+    """The outcomes in the TICK_MS that end at `end_ms`, as one worker or all of them saw them."""
 
     end_ms: int
     members: dict[str, tuple[int, int, int]] = {}
@@ -34,8 +34,10 @@ class Tick(msgspec.Struct):
 
 
 class Ticker:
-    """Produces one worker's ticks. `clock` is its recorder's, in nanoseconds; `wall_ms` tells milliseconds
-    since 1970."""
+    """Produces one worker's ticks.
+
+    `clock` is its recorder's, in nanoseconds; `wall_ms` returns milliseconds since 1970.
+    """
 
     def __init__(self, recorder: Recorder, clock: Callable[[], int], wall_ms: Callable[[], int]) -> None:
         self._recorder = recorder
@@ -44,11 +46,11 @@ class Ticker:
         self._reported_ms = _end_before(wall_ms())
 
     def over(self) -> list[Tick]:
-        """The ticks that have ended since this was last asked."""
+        """Returns the ticks that have ended since the last call."""
         now_ms, now_ns = self._wall_ms(), self._clock()
         last_ms = _end_before(now_ms)
         self._reported_ms = max(self._reported_ms, last_ms - MOST_AT_ONCE * TICK_MS)
-        ticks = []
+        ticks: list[Tick] = []
         while self._reported_ms < last_ms:
             end_ns = now_ns - (now_ms - self._reported_ms - TICK_MS) * NS_PER_MS
             self._reported_ms += TICK_MS
@@ -58,7 +60,7 @@ class Ticker:
 
 
 def tick_of(end_ms: int, completions: list[Completion]) -> Tick:
-    """`completions` are those of this tick alone."""
+    """Summarizes the completions of the tick that ends at `end_ms`."""
     counts = Counter((done.member, 0 if done.answered else _PLACE[done.outcome]) for done in completions)
     latencies = sorted(done.latency_ms for done in completions if done.outcome == "ok")
     return Tick(
@@ -84,28 +86,28 @@ class AllTicks:
 
     def over(self, now_ms: int) -> list[Tick]:
         """Returns, once and in order, the ticks that all workers have reported or that have timed out."""
-        found = []
+        completed: list[Tick] = []
         for end_ms in sorted(self._open):
             if len(self._open[end_ms]) < self._workers and end_ms > now_ms - TIMEOUT_MS:
                 break
-            found.append(_sum(self._open.pop(end_ms)))
+            completed.append(_sum(self._open.pop(end_ms)))
             self._given_ms = end_ms
-        return found
+        return completed
 
 
 def _sum(parts: list[Tick]) -> Tick:
     if len(parts) == 1:
         return parts[0]
     members: dict[str, tuple[int, int, int]] = {}
-    for part in parts:
-        for name, (ok, fail, info) in part.members.items():
+    for tick in parts:
+        for name, (ok, fail, info) in tick.members.items():
             before = members.get(name, (0, 0, 0))
             members[name] = (before[0] + ok, before[1] + fail, before[2] + info)
     return Tick(
         parts[0].end_ms,
         members,
-        max((part.p50_ms for part in parts if part.p50_ms is not None), default=None),
-        max((part.p99_ms for part in parts if part.p99_ms is not None), default=None),
+        max((tick.p50_ms for tick in parts if tick.p50_ms is not None), default=None),
+        max((tick.p99_ms for tick in parts if tick.p99_ms is not None), default=None),
     )
 
 

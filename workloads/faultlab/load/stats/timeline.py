@@ -1,7 +1,7 @@
 """The data of the Faults tab: the load's operations and the operator's updates about the lab.
 
-Everything is kept as it is sent, up to a bound. Whatever has a type and an id is state, and the last of each
-counts: where the oldest changes had to go, a reader begins with the state that they have led to.
+Everything is stored as it is sent, up to a bound. A change that has a type and an id is state, and the last
+one of each counts. If the oldest changes were evicted, a reader begins with the state that they led to.
 """
 
 from collections import deque
@@ -23,8 +23,10 @@ _Key = tuple[str, str]
 
 
 class Timeline:
-    """A bounded log of changes. `life` distinguishes its ids from those of another load at the same
-    address."""
+    """A bounded log of changes.
+
+    `instance_id` distinguishes its ids from those of another load at the same address.
+    """
 
     def __init__(self, life: str, *, most_bytes: int = MOST_BYTES) -> None:
         self._life = life
@@ -52,14 +54,19 @@ class Timeline:
 
     def tick(self, tick: Tick) -> None:
         """Adds the load's counts for one tick."""
-        ok, fail, info = (sum(counts[place] for counts in tick.members.values()) for place in range(3))
+        ok = fail = info = 0
+        for member_ok, member_fail, member_info in tick.members.values():
+            ok, fail, info = ok + member_ok, fail + member_fail, info + member_info
         loads = {LOAD_ID: Slice(ok, fail, info, tick.p50_ms, tick.p99_ms)}
         for member, counts in tick.members.items():
             loads[f"{LOAD_ID} {member}"] = Slice(*counts)
         self._add(TickChange(tick.end_ms, loads=loads))
 
     def add_load(self, load: Load, changes: Sequence[LoadChange], start_ms: int) -> None:
-        """Adds the load's state and its new changes. `start_ms`: the history's 0 on the wall clock."""
+        """Adds the load's state and its new changes.
+
+        `start_ms` is the history's time zero on the wall clock.
+        """
         self._add(load)
         for change in changes[self._noted :]:
             self._add(_mark(change, start_ms))
@@ -68,15 +75,15 @@ class Timeline:
     def read(self, after: str, now_ms: int, errors: Iterable[ErrorCount] = ()) -> TimelineNews:
         """Returns the changes after this id, or everything retained if the id is unknown."""
         first = self._end - len(self._kept)
-        life, _, number = after.rpartition("-")
-        begin = int(number) if life == self._life and number.isdecimal() and len(number) < 16 else -1
+        instance_id, _, number = after.rpartition("-")
+        begin = int(number) if instance_id == self._life and number.isdecimal() and len(number) < 16 else -1
         whole = not first <= begin <= self._end
-        found = list(self._before.values()) if whole else []
+        encoded = list(self._before.values()) if whole else []
         begin = first if whole else begin
         size = 0
         for index in range(begin - first, len(self._kept)):
-            found.append(self._kept[index][1])
-            size += len(found[-1])
+            encoded.append(self._kept[index][1])
+            size += len(encoded[-1])
             begin += 1
             if size > AT_ONCE_BYTES:
                 break
@@ -88,16 +95,16 @@ class Timeline:
             page=self._page,
             told=self._has_news,
             errors=tuple(errors),
-            changes=tuple(map(msgspec.Raw, found)),
+            changes=tuple(map(msgspec.Raw, encoded)),
         )
 
     def _replace(self, lab: Lab) -> None:
-        there: list[System | Fault | Run] = [*lab.systems, *lab.faults, *lab.runs]
-        ids = {each.id for each in there}
+        resources: list[System | Fault | Run] = [*lab.systems, *lab.faults, *lab.runs]
+        ids = {resource.id for resource in resources}
         for id_ in {id_ for _, id_ in self._now} - ids - {LOAD_ID}:
             self._add(Gone(lab.at_ms, id_))
-        for each in there:
-            self._add(msgspec.structs.replace(each, at_ms=lab.at_ms))
+        for resource in resources:
+            self._add(msgspec.structs.replace(resource, at_ms=lab.at_ms))
 
     def _add(self, change: Change) -> None:
         key = _key(change)

@@ -1,6 +1,6 @@
 """The table of workloads: a file for each, and a line here.
 
-Mixture, clients, history and final read ask the table; none of them knows an operation but the read.
+The mix, the clients, the history and the final read use this table. The only operation they know is the read.
 """
 
 from faultlab.load.workloads.contract import Workload
@@ -14,10 +14,11 @@ from faultlab.load.workloads.siblings import Siblings
 from faultlab.load.workloads.transactions import Transactions
 
 WORKLOADS: dict[str, type[Workload]] = {
-    each.type: each for each in (Registers, Lists, Counters, Decisions, Siblings, Transactions, Customers)
+    workload.type: workload
+    for workload in (Registers, Lists, Counters, Decisions, Siblings, Transactions, Customers)
 }
 """The workloads, by key type."""
-MODELS = {name: each.model for name, each in WORKLOADS.items()} | {
+MODELS = {name: workload.model for name, workload in WORKLOADS.items()} | {
     ListTransactions.type: ListTransactions.model
 }
 """The model that a history names for each key type. Sets, queues and logs have none."""

@@ -1,9 +1,9 @@
-"""The workload interface: the operations on one type of key, how each is asked for, and what a reply proves.
+"""The workload interface: the operations on one type of key, how each is requested, and what a reply proves.
 
 A workload knows nothing of time, members, sessions or failures. `load/mixture.py` decides what is drawn next,
-and on which key. `load/client.py` decides whom it is sent to and how often, and what it means that a member
-refused or never answered; it writes the history. So a workload keeps only what it wants to know for its next
-draws.
+and on which key. `load/client.py` decides where it is sent and how often, and what it means that a member
+refused or never replied; it also writes the history. So a workload keeps only the state that it needs for its
+next draws.
 """
 
 from typing import Any, ClassVar, NamedTuple, Protocol
@@ -18,7 +18,7 @@ NUMBERS_PER_WORKER = 50_000_000
 
 
 class Invocation(NamedTuple):
-    """One operation as it is asked for. `f`, `key` and `value` are what the history says of it."""
+    """One operation as it is requested. `f`, `key` and `value` are recorded in the history."""
 
     f: str
     key: str
@@ -30,7 +30,7 @@ class Invocation(NamedTuple):
 
     @property
     def reads_only(self) -> bool:
-        """Whether it stores nothing, so that it is never sent again."""
+        """Whether the operation stores nothing, so that it is never sent again."""
         return self.f in READS
 
 
@@ -38,7 +38,9 @@ class Answer(NamedTuple):
     """The outcome that a reply proves."""
 
     type: EventType
-    """`ok`: it happened. `fail`: it was decided, and changed nothing. `info`: nobody knows."""
+    """`ok` if the operation happened, `fail` if it was decided and changed nothing, and `info` if that is
+    unknown.
+    """
     value: Any = None
     """The value recorded for an ok operation."""
     error: str | None = None
@@ -49,10 +51,12 @@ class Channel(Protocol):
     """Carries one operation to one member."""
 
     def request(self, command: tuple[Any, ...], timeout_s: float) -> Any:
-        """The reply to a RESP command, as hiredis parses it: bytes, int, None, or a list of them.
+        """Sends a RESP command, and returns the reply as hiredis parses it: bytes, int, None, or a list of
+        them.
 
-        For the user's own client, a command is a method's name with its arguments, and the reply its result.
-        Raises where there is none, or an error: the client's business, which a workload lets pass.
+        For the user's own client, a command is a method's name with its arguments, and the reply is its
+        result. It raises if there is no reply or an error reply. The client handles that, so a workload must
+        not catch it.
         """
         ...
 
@@ -72,7 +76,10 @@ class Keyspace:
         hot_items: int | None = None,
         numbers_from: int | None = None,
     ) -> None:
-        """`in_order`, `number_last`: see `numbered`. With `numbers_from`, values are numbers above it."""
+        """`numbered` explains `in_order` and `number_last`.
+
+        With `numbers_from`, values are numbers above it.
+        """
         self.count = count
         """The number of keys of each type, numbered from 0."""
         self.hot_items = hot_items
@@ -86,15 +93,17 @@ class Keyspace:
         self._value_bytes = value_bytes
 
     def key(self, name: str) -> str:
-        """The name as the members see it: other loads on the same system have keys of their own."""
+        """Returns the key with this load's prefix, since other loads on the same system have keys of their
+        own.
+        """
         return f"{self._prefix}{name}"
 
     def numbered(self, letter: str, number: int, part: str = "") -> str:
         """Returns the name of a numbered key: `PREFIX-k7`.
 
-        In order it is `k000007-PREFIX`: the order of the bytes is that of the numbers, and where keys are
-        divided by ranges it can be known before the load has a prefix which go where. With the number last it
-        is `PREFIX-k000007`: the order is the same, and it shows which key comes next, as with ids.
+        With `in_order` it is `k000007-PREFIX`. The order of the bytes is then that of the numbers, so a store
+        that divides keys by ranges can be set up before the load has a prefix. With `number_last` it is
+        `PREFIX-k000007`, which has the same order and shows which key comes next, as with ids.
         """
         if self._number_last:
             return self.key(f"{letter}{number:06}{part}")
@@ -129,26 +138,32 @@ class Workload(Protocol):
     type: ClassVar[str]
     """The type of its keys, which no other workload touches."""
     changes: ClassVar[tuple[str, ...]]
-    """Its operations beside READ, each with its weight in a LoadTest's `mix`."""
+    """The workload's operations besides READ. Each has a weight in a LoadTest's `mix`."""
     model: ClassVar[str | None]
     """The name in `faultlab.checker.MODELS` by which the judge checks its keys; None if only its system's own
     checks apply."""
 
     def draw(self, f: str, number: int) -> Invocation:
-        """An operation on key `number`: READ or one of `changes`, as asked for, or another in its place."""
+        """Returns an operation on key `number`.
+
+        `f` is READ or one of `changes`; the workload may substitute another.
+        """
         ...
 
     def last(self) -> list[Invocation]:
-        """The final read: of each key that this process or another may have changed."""
+        """Returns the final reads: one for each key that this process or another may have changed."""
         ...
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """Asks for the operation once. Called again where it is to be sent again: with the same command."""
+        """Sends the operation once, and interprets the reply.
+
+        For a retry it is called again, and must send the same command.
+        """
         ...
 
 
 class SoleWorkload(Protocol):
-    """Takes the place of all workloads in a load: every operation is one of its own."""
+    """A workload that replaces all others in a load, so that every operation is one of its own."""
 
     @property
     def type(self) -> str: ...

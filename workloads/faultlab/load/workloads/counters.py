@@ -1,4 +1,4 @@
-"""Counters: a key holds a number, which is read or made one larger.
+"""Counters: a key holds a number, which is read or incremented.
 
 | operation | command | `ok` |
 |---|---|---|
@@ -31,7 +31,7 @@ class Counters(Workload):
         self._keyspace = keyspace
 
     def draw(self, f: str, number: int) -> Invocation:
-        """Neither operation has a value."""
+        """Returns a read or an incr of counter `number`. Neither has a value."""
         return Invocation(f, self._keyspace.numbered("c", number), None, self.type)
 
     def last(self) -> list[Invocation]:
@@ -39,7 +39,7 @@ class Counters(Workload):
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """A number comes as text from GET, and as a number from INCR."""
+        """Sends GET, whose reply is the number as text, or INCR, whose reply is an integer."""
         if operation.f == READ:
             reply = channel.request(("GET", operation.key), timeout_s)
             if reply is None or isinstance(reply, bytes):

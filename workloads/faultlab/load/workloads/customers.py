@@ -18,14 +18,17 @@ import msgspec
 from faultlab.contract.shop import PRICES, SOLD_OUT
 from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, Keyspace, Workload, unexpected
 
-_ITEMS: Final = tuple(item for item in PRICES if item != SOLD_OUT)
+_ITEMS: Final = tuple(product for product in PRICES if product != SOLD_OUT)
 """An order that inventory refuses has no effects, so a fault that hits it would show nothing."""
 _REMEMBERED: Final = 5
-"""The orders that a customer keeps in mind; a read shows more than these."""
+"""The number of orders that a customer remembers; a read shows more than these."""
 
 
 class Customers(Workload):
-    """A customer cancels the oldest order that she remembers, which is most likely confirmed by then."""
+    """A shop's customers.
+
+    Each cancels the oldest order that she remembers, which is most likely confirmed by then.
+    """
 
     type = "customer"
     changes = ("order", "cancel")
@@ -38,7 +41,7 @@ class Customers(Workload):
         self._unseen: dict[str, deque[str]] = defaultdict(lambda: deque(maxlen=_REMEMBERED))
 
     def draw(self, f: str, number: int) -> Invocation:
-        """A customer who has nothing to cancel orders instead."""
+        """Returns an operation of customer `number`. A customer who has nothing to cancel orders instead."""
         customer = self._keyspace.numbered("c", number)
         if f == READ:
             return Invocation(READ, customer, list(self._unseen[customer]), self.type)
@@ -57,7 +60,7 @@ class Customers(Workload):
         return [Invocation(READ, customer, None, self.type) for customer in customers]
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """Remembers the orders that the shop accepted."""
+        """Sends the operation, and remembers the orders that the shop accepted."""
         f, customer, value, _ = operation
         if f == READ:
             return self._read(channel, operation, timeout_s)
@@ -74,8 +77,8 @@ class Customers(Workload):
         command = ("AUDIT", customer) if unseen is None else ("ORDERS", customer, *unseen)
         reply = channel.request(command, timeout_s)
         with suppress(TypeError, msgspec.DecodeError):
-            found = msgspec.json.decode(reply, type=dict)
-            for order in found.keys() & self._unseen[customer]:
+            states = msgspec.json.decode(reply, type=dict)
+            for order in states.keys() & self._unseen[customer]:
                 self._unseen[customer].remove(order)
-            return Answer("ok", found)
+            return Answer("ok", states)
         return unexpected(operation, reply)

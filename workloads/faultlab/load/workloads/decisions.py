@@ -21,7 +21,10 @@ from faultlab.load.workloads.contract import (
 
 
 class Decisions(Workload):
-    """Every proposal is a value of its own, so an answer tells whose was chosen."""
+    """Proposals and reads of one decision.
+
+    Every proposal has a unique value, so a reply shows whose was chosen.
+    """
 
     type = "decision"
     changes = ("propose",)
@@ -42,9 +45,9 @@ class Decisions(Workload):
         return [self.draw(READ, 0)]
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """Both are answered with the value."""
-        asked = ("CHOSEN",) if operation.f == READ else ("PROPOSE", str(operation.value))
-        reply = channel.request(asked, timeout_s)
+        """Sends CHOSEN or PROPOSE. The reply to both is the chosen value."""
+        command = ("CHOSEN",) if operation.f == READ else ("PROPOSE", str(operation.value))
+        reply = channel.request(command, timeout_s)
         if isinstance(reply, bytes) or (reply is None and operation.f == READ):
             return Answer("ok", text(reply))
         return unexpected(operation, reply)

@@ -10,7 +10,7 @@
 
 A transaction stays within one group, whose name is its key. It takes the lists in one order, so the load
 causes no deadlock between appends. Its commands are `BEGIN READ` or `BEGIN WRITE keys...`, then `LRANGE`,
-`MGET`, `RPUSH` and `SET`, then `COMMIT`. After an error the dialect has rolled back.
+`MGET`, `RPUSH` and `SET`, then `COMMIT`. After an error the driver has rolled back.
 """
 
 import random
@@ -34,13 +34,19 @@ _REMEMBERED_READS: Final = 32
 
 
 def _entries(stored: bytes | None) -> list[str]:
-    """Each entry ends with a comma. Anything after the last stays, so that it matches no append."""
+    """Splits a stored list into its entries, each of which ends with a comma.
+
+    Any text after the last comma becomes an entry too, so that it matches no append.
+    """
     *entries, rest = (text(stored) or "").split(",")
     return [*entries, rest] if rest else entries
 
 
 class ListTransactions:
-    """Key `number` is a row of groups, one after another. It takes the place of the workload for `txn`."""
+    """Transactions on groups of lists, which replace the workload for `txn`.
+
+    Key `number` is a series of groups.
+    """
 
     type = "list-transaction"
     model = LIST_APPEND
@@ -50,13 +56,19 @@ class ListTransactions:
         self._drawn: Counter[int] = Counter()
         self._snapshots: deque[tuple[str, frozenset[str]]] = deque(maxlen=_REMEMBERED_READS)
         self.saw_long_fork = False
-        """Only for ending the load: the judge decides from the history."""
+        """Whether two reads showed a long fork.
+
+        It only serves to end the load: the judge decides from the history.
+        """
 
     def draw(self, f: str, number: int) -> Invocation:
-        """Draws an operation on this process's current group. A shift lasts until each doctor has asked."""
+        """Draws an operation on this process's current group.
+
+        For `onCall`, a group lasts until each doctor has asked for leave.
+        """
         pattern = self._settings.pattern
-        part, turn = divmod(self._drawn[number], 2 if pattern == "onCall" else GROUP_TRANSACTIONS)
-        group = self._keyspace.numbered("t", number, f".{part}")
+        group_number, position = divmod(self._drawn[number], 2 if pattern == "onCall" else GROUP_TRANSACTIONS)
+        group = self._keyspace.numbered("t", number, f".{group_number}")
         if f == READ:
             return Invocation(READ, group, None, self.type)
         self._drawn[number] += 1
@@ -67,44 +79,44 @@ class ListTransactions:
             self._chance.shuffle(functions)
             plan = list(zip(functions, keys, strict=True))
         elif pattern == "independent":
-            plan = [("append", lists[turn % len(lists)])]
+            plan = [("append", lists[position % len(lists)])]
         elif pattern == "transfers":
             plan = [("append", key) for key in lists]
         else:
-            plan = [*(("r", key) for key in lists), ("append", lists[turn % len(lists)])]
+            plan = [*(("r", key) for key in lists), ("append", lists[position % len(lists)])]
         steps = [[step, key, None if step == "r" else self._keyspace.value()] for step, key in plan]
         return Invocation("txn", group, steps, self.type)
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """`timeout_s` is for the whole transaction. The answer has the steps that were taken."""
+        """Runs the transaction within `timeout_s` in total. The result has the steps that were taken."""
         deadline, pattern = time.monotonic() + timeout_s, self._settings.pattern
 
-        def ask(*command: str) -> Any:
+        def send(*command: str) -> Any:
             return channel.request(command, max(deadline - time.monotonic(), 0))
 
         steps = operation.value or [["r", key, None] for key in self._lists(operation.key)]
-        ask("BEGIN", *(("READ",) if operation.reads_only else ("WRITE", *self._lists(operation.key))))
+        send("BEGIN", *(("READ",) if operation.reads_only else ("WRITE", *self._lists(operation.key))))
         done: list[list[Any]] = []
         if pattern == "independent" and operation.reads_only:
             keys = self._lists(operation.key)
-            done = [["r", key, _entries(value)] for key, value in zip(keys, ask("MGET", *keys), strict=True)]
-            ask("COMMIT")
-            self._compare(operation.key, frozenset(entry for _, _, entries in done for entry in entries))
+            done = [["r", key, _entries(value)] for key, value in zip(keys, send("MGET", *keys), strict=True)]
+            send("COMMIT")
+            self._compare(operation.key, frozenset[str]().union(*(entries for _, _, entries in done)))
             return Answer("ok", done)
-        for place, (f, key, value) in enumerate(steps):
-            if 0 < place == len(steps) - 1 and self._settings.pause_ms:
+        for index, (f, key, value) in enumerate(steps):
+            if 0 < index == len(steps) - 1 and self._settings.pause_ms:
                 time.sleep(self._settings.pause_ms / 1000)
             if f == "r":
-                done.append([f, key, _entries(b"".join(ask("LRANGE", key, "0", "-1")))])
+                done.append([f, key, _entries(b"".join(send("LRANGE", key, "0", "-1")))])
                 continue
             if pattern == "onCall" and any(leaves for _, _, leaves in done):
                 break
             if pattern == "deposits":
-                ask("SET", key, "".join(f"{entry}," for entry in (*done[0][2], value)))
+                send("SET", key, "".join(f"{entry}," for entry in (*done[0][2], value)))
             else:
-                ask("RPUSH", key, f"{value},")
+                send("RPUSH", key, f"{value},")
             done.append([f, key, value])
-        ask("COMMIT")
+        send("COMMIT")
         return Answer("ok", done)
 
     def _compare(self, group: str, shown: frozenset[str]) -> None:

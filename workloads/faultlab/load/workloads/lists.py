@@ -27,7 +27,10 @@ LIST_LENGTH = 64
 
 
 class Lists(Workload):
-    """Key `number` is a row of lists, one after another. Each value ends with a comma as separator."""
+    """Appends to lists and reads them.
+
+    Key `number` is a series of lists, and each value ends with a comma.
+    """
 
     type = "list"
     changes = ("append",)
@@ -46,15 +49,15 @@ class Lists(Workload):
         return Invocation("append", key, f"{self._keyspace.value()},", self.type)
 
     def last(self) -> list[Invocation]:
-        """Every list up to the one after that which this process has come to: others may be ahead of it."""
-        return [
-            Invocation(READ, self._key(number, part), None, self.type)
-            for number in range(self._keyspace.count)
-            for part in range(self._reached(number) + 2)
-        ]
+        """Returns a read of every list up to one past this process's current list: others may be ahead."""
+        reads: list[Invocation] = []
+        for number in range(self._keyspace.count):
+            keys = [self._key(number, index) for index in range(self._reached(number) + 2)]
+            reads += [Invocation(READ, key, None, self.type) for key in keys]
+        return reads
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """An append is answered with the list's length, which the history has no need of."""
+        """Sends LRANGE or RPUSH. The reply to RPUSH is the list's length, which the history does not need."""
         f, key, value, _ = operation
         if f == READ:
             reply = channel.request(("LRANGE", key, "0", "-1"), timeout_s)

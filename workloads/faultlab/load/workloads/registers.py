@@ -22,7 +22,10 @@ from faultlab.load.workloads.contract import (
 
 
 class Registers(Workload):
-    """A cas expects the value that this process saw last, which makes many of them succeed."""
+    """Operations on registers.
+
+    A cas expects the value that this process saw last, which makes many of them succeed.
+    """
 
     type = "register"
     changes = ("write", "cas", "delete")
@@ -33,7 +36,10 @@ class Registers(Workload):
         self._seen: dict[str, str | None] = {}
 
     def draw(self, f: str, number: int) -> Invocation:
-        """Where no value was seen yet that a cas could expect, a write takes its place."""
+        """Returns an operation on register `number`.
+
+        A cas becomes a write if no value has been seen that it could expect.
+        """
         key = self._keyspace.numbered("k", number)
         if f in (READ, "delete"):
             return Invocation(f, key, None, self.type)
@@ -47,7 +53,7 @@ class Registers(Workload):
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """Remembers what the key holds now, for the next cas."""
+        """Sends the operation, and remembers what the key holds now, for the next cas."""
         f, key, value, _ = operation
         if f == READ:
             reply = channel.request(("GET", key), timeout_s)

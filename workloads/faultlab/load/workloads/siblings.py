@@ -21,7 +21,7 @@ from faultlab.load.workloads.contract import (
 
 
 class Siblings(Workload):
-    """An update replaces the values that this process read last."""
+    """Operations on multi-value registers. An update replaces the values that this process read last."""
 
     type = "siblings"
     changes = ("update",)
@@ -32,7 +32,10 @@ class Siblings(Workload):
         self._seen: dict[str, tuple[str, list[str | None]]] = {}
 
     def draw(self, f: str, number: int) -> Invocation:
-        """An update carries its context, so that a retry sends the same command."""
+        """Returns an operation on key `number`.
+
+        An update carries its context, so that a retry sends the same command.
+        """
         key = self._keyspace.numbered("s", number)
         if f == READ:
             return Invocation(READ, key, None, self.type)
@@ -45,7 +48,7 @@ class Siblings(Workload):
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
-        """Remembers each read for the next update."""
+        """Sends the operation, and remembers each read for the next update."""
         f, key, update, _ = operation
         if f != READ:
             reply = channel.request(("MVSET", key, update["context"], update["value"]), timeout_s)

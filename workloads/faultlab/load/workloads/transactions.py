@@ -60,7 +60,7 @@ class Transactions(Workload):
         reply = channel.request(tuple(command), timeout_s)
         if not isinstance(reply, list) or len(reply) != len(steps):
             return unexpected(operation, reply)
-        done = []
+        done: list[list[Any]] = []
         for (f, key, value), result in zip(steps, reply, strict=True):
             if not (isinstance(result, bytes | None) if f == "r" else result == b"OK"):
                 return unexpected(operation, reply)
