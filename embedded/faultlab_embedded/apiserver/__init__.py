@@ -1,15 +1,13 @@
 """The registry's HTTP API, with kube-apiserver's paths, formats and streams.
 
 Deliberate differences from Kubernetes:
-- Any valid token may do anything: RBAC objects are stored and not enforced; the same goes for
-NetworkPolicies.
-- Answers are JSON or YAML; protobuf is read and never written. OpenAPI is v3 only.
-- Lists always read the current state, even when continued; an exact older version is 410.
-- Field ownership starts with the first apply of an object (see `store.apply`).
-- CRD conversion between versions changes apiVersion alone; a CRD is Established as soon as it is stored.
-- Pods start by spec.nodeName being patched; pods/proxy and services/proxy do not
-upgrade connections.
-- CEL rules run without a cost limit; schemas are checked for being structural as far as this server relies
-on it.
-- Events are kept in a bounded number instead of for an hour.
+- Any valid token may do anything. RBAC objects and NetworkPolicies are stored but not enforced.
+- Responses are JSON or YAML; protobuf is read but never written. OpenAPI is v3 only.
+- Lists always read the current state, even when continued. Asking for an exact older version gives 410.
+- Field ownership starts with the first apply of an object (see `store.patches.apply`).
+- CRD conversion between versions changes only apiVersion. A CRD is Established as soon as it is stored.
+- A pod is bound by patching spec.nodeName. pods/proxy and services/proxy do not upgrade connections.
+- CEL rules run without a cost limit. Schemas are checked for being structural only as far as this server
+  relies on it.
+- Events are limited by number, instead of expiring after an hour.
 """

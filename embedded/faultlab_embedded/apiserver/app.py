@@ -21,12 +21,14 @@ from faultlab_embedded.store.errors import NotFound, NotServed
 from faultlab_embedded.store.registry import Registry
 
 SHUTDOWN_TIMEOUT_S = 0.5
-"""The value for `web.AppRunner(app, shutdown_timeout=...)`: open watches do not hold the server's end for
-longer."""
+"""The value for `web.AppRunner(app, shutdown_timeout=...)`.
+
+Open watches delay shutdown by at most this long.
+"""
 
 
 def build_app(registry: Registry, backend: NodeBackend, settings: Settings) -> web.Application:
-    """The API server over a registry. Serve it with TLS and `SHUTDOWN_TIMEOUT_S`."""
+    """Builds the API server's application for a registry. Serve it with TLS and `SHUTDOWN_TIMEOUT_S`."""
     app = web.Application(
         middlewares=[errors_as_status, authentication(settings.tokens)],
         client_max_size=settings.max_body_bytes,
@@ -59,7 +61,7 @@ async def _not_served(_: web.Request) -> web.StreamResponse:
 
 
 class _Router:
-    """Sends each request on objects to who answers it."""
+    """Dispatches each request for a resource or subresource to its handler."""
 
     def __init__(self, registry: Registry, backend: NodeBackend, settings: Settings) -> None:
         self._catalog = registry.catalog

@@ -18,23 +18,23 @@ USER = web.RequestKey("user", str)
 
 
 def user_of(header: str, tokens: Mapping[str, str]) -> str:
-    """The user behind an Authorization header; Unauthorized where there is none.
+    """Returns the user that an Authorization header identifies. Raises Unauthorized if there is none.
 
-    The scheme is compared without case (in-cluster clients send `bearer`); every token is compared, each in
+    The scheme is case-insensitive (in-cluster clients send `bearer`). Every token is compared, each in
     constant time, so that timing reveals nothing.
     """
     scheme, _, token = header.strip().partition(" ")
-    found = None
-    for known, user in tokens.items():
-        if hmac.compare_digest(known.encode(), token.strip().encode()):
-            found = user
-    if scheme.lower() != "bearer" or found is None:
+    matched_user = None
+    for valid_token, user in tokens.items():
+        if hmac.compare_digest(valid_token.encode(), token.strip().encode()):
+            matched_user = user
+    if scheme.lower() != "bearer" or matched_user is None:
         raise Unauthorized
-    return found
+    return matched_user
 
 
 def authentication(tokens: Mapping[str, str]) -> Middleware:
-    """A middleware that admits requests with one of `tokens` and remembers the user under `USER`."""
+    """Returns a middleware that admits requests with one of `tokens`, and stores the user under `USER`."""
 
     @web.middleware
     async def authenticate(request: web.Request, handler: Handler) -> web.StreamResponse:

@@ -11,14 +11,14 @@ from faultlab_embedded.remote.sessions import Program
 
 
 class Container(Protocol):
-    """A container that runs."""
+    """A running container."""
 
     async def execute(self, command: Sequence[str], *, stdin: bool, terminal: bool) -> Program:
-        """Start a program in it. Raises an `ApiError` with the reason where that fails."""
+        """Starts a command in the container. Raises an `ApiError` with the reason if that fails."""
         ...
 
     async def attach(self) -> Program:
-        """Attaches to the main process: its further output, and its input if open. Raises an `ApiError`."""
+        """Attaches to the main process's future output, and to its stdin if open. Raises an `ApiError`."""
         ...
 
 
@@ -37,23 +37,28 @@ class NodeBackend(Protocol):
         timestamps: bool,
         since: datetime | None,
     ) -> AsyncIterator[bytes]:
-        """A container's output in pieces of any size; with `follow` until the container ends.
-        Lines written before `since` are left out.
+        """Yields a container's output in chunks of any size; with `follow`, until the container exits.
 
-        `container` is one of the pod's. Raises an `ApiError` (BadRequest: it has not started, as kubelet
-        says it) before the first piece.
+        Lines written before `since` are omitted. `container` must be one of the pod's containers. Any
+        `ApiError` is raised before the first chunk, such as the kubelet's BadRequest for a container that has
+        not started.
         """
         ...
 
     def container(self, namespace: str, pod: str, container: str) -> Container:
-        """One of the pod's containers. Raises an `ApiError` that says why it does not run."""
+        """Returns a running container of the pod.
+
+        Raises an `ApiError` with the reason if it is not running.
+        """
         ...
 
     def pod(self, namespace: str, pod: str) -> Pod:
-        """The pod's ports. Raises ServiceUnavailable where it does not run."""
+        """Returns access to the pod's ports. Raises ServiceUnavailable if the pod is not running."""
         ...
 
     def address(self, namespace: str, pod: str) -> str:
-        """The IP address at which this process reaches the pod. Raises ServiceUnavailable where it has
-        none."""
+        """Returns the IP address at which this process reaches the pod.
+
+        Raises ServiceUnavailable if it has none.
+        """
         ...

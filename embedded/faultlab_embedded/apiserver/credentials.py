@@ -1,4 +1,4 @@
-"""Certificates, tokens and kubeconfigs: what lets clients and API server trust each other."""
+"""Certificates, tokens and kubeconfigs, with which clients and the API server authenticate each other."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class Certificates:
         write_private(folder / "tls.key", self.key)
 
     def server_context(self, folder: Path) -> ssl.SSLContext:
-        """TLS for a server, from the files that `write` made in `folder`."""
+        """Returns a server's TLS context, from the files that `write` created in `folder`."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_2
         context.load_cert_chain(folder / "tls.crt", folder / "tls.key")
@@ -53,8 +53,7 @@ class Certificates:
 
 
 def make_certificates(addresses: Sequence[str], names: Sequence[str] = SERVICE_NAMES) -> Certificates:
-    """A new CA and a certificate of it for a server at these IP addresses (127.0.0.1 is always among
-    them)."""
+    """Creates a CA and a server certificate for the DNS names, the IP addresses and 127.0.0.1."""
     ca_key, key = ec.generate_private_key(ec.SECP256R1()), ec.generate_private_key(ec.SECP256R1())
     ca_name = _name("faultlab-ca")
     ca = (
@@ -86,14 +85,14 @@ def make_certificates(addresses: Sequence[str], names: Sequence[str] = SERVICE_N
 
 
 def new_token() -> str:
-    """An unguessable bearer token."""
+    """Returns an unguessable bearer token."""
     return secrets.token_urlsafe(32)
 
 
 def kubeconfig(
     server: str, ca: bytes, token: str, *, name: str = "faultlab", namespace: str = "default"
 ) -> str:
-    """A kubeconfig's text: one cluster, one user, one context, all called `name`."""
+    """Returns the text of a kubeconfig with one cluster, one user and one context, all called `name`."""
     config = {
         "apiVersion": "v1",
         "kind": "Config",
@@ -111,16 +110,16 @@ def kubeconfig(
 
 
 def write_private(path: Path, content: bytes) -> None:
-    """Write a file that only its owner may read (mode 0600), in place of the one before, never half of it."""
+    """Atomically writes or replaces a file that only its owner may read (mode 0600)."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    unfinished = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
-    descriptor = os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    temporary_path = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
+    descriptor = os.open(temporary_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
         with os.fdopen(descriptor, "wb") as file:
             file.write(content)
-        unfinished.replace(path)
+        temporary_path.replace(path)
     except BaseException:
-        unfinished.unlink(missing_ok=True)
+        temporary_path.unlink(missing_ok=True)
         raise
 
 

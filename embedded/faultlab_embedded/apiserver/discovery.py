@@ -17,7 +17,7 @@ _REVIEWS = {
     ("authorization.k8s.io", "v1"): ("selfsubjectaccessreviews", "SelfSubjectAccessReview"),
     ("authentication.k8s.io", "v1"): ("tokenreviews", "TokenReview"),
 }
-"""Answered and never stored; see `reviews`."""
+"""The review resources, as (plural, kind) by (group, version). They are never stored; see `reviews.py`."""
 
 CUSTOM_VERBS = ("delete", "deletecollection", "get", "list", "patch", "create", "update", "watch")
 _PROXIED = ("create", "delete", "get", "patch", "update")
@@ -29,6 +29,7 @@ _SUBRESOURCES: dict[str, tuple[str, str, str, tuple[str, ...]]] = {
     "attach": ("", "", "{kind}AttachOptions", ("create", "get")),
     "portforward": ("", "", "{kind}PortForwardOptions", ("create", "get")),
 }
+"""The group, version and kind of each subresource's objects, and its verbs."""
 _ORDER = (
     "apps",
     "events.k8s.io",
@@ -43,11 +44,11 @@ _ORDER = (
     "coordination.k8s.io",
     "discovery.k8s.io",
 )
-"""Kubernetes' own groups by priority: clients take the first that has the resource they look for."""
+"""The built-in groups by priority. Clients take the first group that has the resource they look for."""
 
 
 class Discovery:
-    """Handlers of /api, /apis and the documents below them, computed from the catalog as it is."""
+    """Handlers of /api, /apis and the documents below them, computed from the current catalog."""
 
     def __init__(self, catalog: Catalog, git_version: str) -> None:
         self._catalog = catalog
@@ -84,19 +85,20 @@ class Discovery:
         )
 
     async def api_versions(self, request: web.Request) -> web.Response:
-        if (shape := aggregated(request)) is not None:
-            return reply_object(self._aggregated({"": ["v1"]}), content_type=shape)
-        here = [{"clientCIDR": "0.0.0.0/0", "serverAddress": request.host}]
+        if (content_type := aggregated(request)) is not None:
+            return reply_object(self._aggregated({"": ["v1"]}), content_type=content_type)
+        server_addresses = [{"clientCIDR": "0.0.0.0/0", "serverAddress": request.host}]
         return _reply(
-            request, {"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": here}
+            request,
+            {"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": server_addresses},
         )
 
     async def api_groups(self, request: web.Request) -> web.Response:
         groups = self.groups()
-        if (shape := aggregated(request)) is not None:
-            return reply_object(self._aggregated(groups), content_type=shape)
-        listed = [_group(name, versions) for name, versions in groups.items()]
-        return _reply(request, {"kind": "APIGroupList", "apiVersion": "v1", "groups": listed})
+        if (content_type := aggregated(request)) is not None:
+            return reply_object(self._aggregated(groups), content_type=content_type)
+        group_entries = [_group(name, versions) for name, versions in groups.items()]
+        return _reply(request, {"kind": "APIGroupList", "apiVersion": "v1", "groups": group_entries})
 
     async def api_group(self, request: web.Request) -> web.Response:
         name = request.match_info["group"]
@@ -112,16 +114,19 @@ class Discovery:
         return self._resources(request, request.match_info["group"], request.match_info["version"])
 
     def groups(self) -> dict[str, list[str]]:
-        """Named groups with their versions, preferred first; Kubernetes' own before those of CRDs."""
+        """Returns the versions of each named group, preferred first.
+
+        Built-in groups come before those of CRDs.
+        """
         groups: dict[str, list[str]] = {}
         for resource in self._catalog:
             if resource.group:
-                known = groups.setdefault(resource.group, [])
-                known.extend(version for version in resource.versions if version not in known)
+                versions = groups.setdefault(resource.group, [])
+                versions.extend(version for version in resource.versions if version not in versions)
         for group, version in _REVIEWS:
             groups.setdefault(group, [version])
-        own = {name: groups.pop(name) for name in _ORDER if name in groups}
-        return own | dict(sorted(groups.items()))
+        builtin = {name: groups.pop(name) for name in _ORDER if name in groups}
+        return builtin | dict(sorted(groups.items()))
 
     def _entries(self, group: str, version: str) -> list[Object]:
         """Returns the discovery entries of one group version, sorted by name."""
@@ -131,13 +136,14 @@ class Discovery:
                 entries += _entries(resource)
         if (group, version) in _REVIEWS:
             plural, kind = _REVIEWS[group, version]
-            about = {"name": plural, "singularName": kind.lower(), "namespaced": False}
-            entries.append({**about, "kind": kind, "verbs": ["create"]})
-        # Those of a CRD stay as they are inside their resource: status before scale.
-        own = self._is_own(group)
-        return sorted(entries, key=lambda entry: str(entry["name"]) if own else _plural(entry))
+            names = {"name": plural, "singularName": kind.lower(), "namespaced": False}
+            entries.append({**names, "kind": kind, "verbs": ["create"]})
+        # A CRD's entries are sorted by resource only, so that status stays before scale.
+        is_builtin = self._is_own(group)
+        return sorted(entries, key=lambda entry: str(entry["name"]) if is_builtin else _plural(entry))
 
     def _resources(self, request: web.Request, group: str, version: str) -> web.Response:
+        """Responds with the APIResourceList of one group version."""
         resources = self._entries(group, version)
         if not resources:
             raise NotFound.path() if self._is_own(group) else NotServed()
@@ -152,20 +158,21 @@ class Discovery:
         return _reply(request, body)
 
     def _is_own(self, group: str) -> bool:
-        """Whether a group is Kubernetes' own."""
+        """Returns whether the group is built into Kubernetes, rather than defined by a CRD."""
         return group in _ORDER or self._catalog.is_own_group(group)
 
     def _group_version_fields(self, group: str, version: str) -> Object:
-        """Returns the group and version fields for the group's own kinds: Kubernetes' own groups
-        leave it to the reader."""
-        own = self._is_own(group)
-        return {"group": "", "version": ""} if own else {"group": group, "version": version}
+        """Returns the group and version for a `responseKind`. Built-in groups leave both empty."""
+        is_builtin = self._is_own(group)
+        return {"group": "", "version": ""} if is_builtin else {"group": group, "version": version}
 
     def _aggregated(self, groups: dict[str, list[str]]) -> Object:
-        """Groups, versions and resources in one document (apidiscovery.k8s.io/v2)."""
-        items = []
+        """Builds the aggregated discovery document (apidiscovery.k8s.io/v2) of groups, versions and
+        resources.
+        """
+        items: list[Object] = []
         for name, versions in groups.items():
-            listed = [
+            version_entries = [
                 {
                     "version": version,
                     "resources": list(
@@ -175,7 +182,7 @@ class Discovery:
                 }
                 for version in versions
             ]
-            items.append({"metadata": {"name": name} if name else {}, "versions": listed})
+            items.append({"metadata": {"name": name} if name else {}, "versions": version_entries})
         head = {"kind": "APIGroupDiscoveryList", "apiVersion": "apidiscovery.k8s.io/v2", "metadata": {}}
         return {**head, "items": items}
 
@@ -185,12 +192,12 @@ def _reply(request: web.Request, body: Object) -> web.Response:
 
 
 def _group(name: str, versions: list[str]) -> Object:
-    listed = [{"groupVersion": f"{name}/{version}", "version": version} for version in versions]
-    return {"name": name, "versions": listed, "preferredVersion": listed[0]}
+    version_entries = [{"groupVersion": f"{name}/{version}", "version": version} for version in versions]
+    return {"name": name, "versions": version_entries, "preferredVersion": version_entries[0]}
 
 
 def _entries(resource: Resource) -> list[Object]:
-    """The resource and its subresources as discovery lists them."""
+    """Returns the discovery entries of a resource and its subresources."""
     verbs: tuple[str, ...] = CUSTOM_VERBS if resource.custom else ALL_VERBS
     main: Object = {
         "name": resource.plural,
@@ -235,12 +242,12 @@ def _plural(entry: Object) -> str:
 
 
 def _nested(entries: list[Object], group_version_fields: Object) -> Iterator[Object]:
-    """Entries as aggregated discovery has them: subresources inside their resource."""
+    """Yields the entries in the format of aggregated discovery, with subresources inside their resource."""
     for entry in entries:
         plural, _, subresource = entry["name"].partition("/")
         if subresource:
             continue
-        below = [
+        subresources = [
             {
                 "subresource": other["name"].partition("/")[2],
                 "responseKind": _response_kind(other, group_version_fields),
@@ -256,7 +263,7 @@ def _nested(entries: list[Object], group_version_fields: Object) -> Iterator[Obj
             "singularResource": entry["singularName"],
             "verbs": entry["verbs"],
             **{key: entry[key] for key in ("shortNames", "categories") if key in entry},
-            **({"subresources": below} if below else {}),
+            **({"subresources": subresources} if subresources else {}),
         }
 
 

@@ -1,4 +1,4 @@
-"""Fields that a JSON body gives twice: decoders take the last, and users should be warned."""
+"""Finds duplicate fields in a JSON body. Decoders keep the last value, so users should be warned."""
 
 from __future__ import annotations
 
@@ -9,28 +9,31 @@ from typing import Any
 
 
 class _Fields(dict[str, Any]):
+    """A decoded JSON object that remembers which of its keys occurred more than once."""
+
     twice: tuple[str, ...] = ()
 
 
 def fields_given_twice(raw: bytes) -> tuple[str, ...]:
-    """The paths of such fields (`spec.containers[0].name`), none where the body cannot be read."""
-    seen = False
+    """Returns the paths of duplicate fields, such as `spec.containers[0].name`; none if the JSON is
+    malformed.
+    """
+    has_duplicates = False
 
-    def fields(pairs: list[tuple[str, Any]]) -> _Fields:
-        nonlocal seen
-        made = _Fields(pairs)
-        if len(made) < len(pairs):
-            seen = True
-            made.twice = tuple(
-                name for name, count in Counter(name for name, _ in pairs).items() if count > 1
-            )
-        return made
+    def build_object(pairs: list[tuple[str, Any]]) -> _Fields:
+        nonlocal has_duplicates
+        obj = _Fields(pairs)
+        if len(obj) < len(pairs):
+            has_duplicates = True
+            counts = Counter(name for name, _ in pairs)
+            obj.twice = tuple(name for name, count in counts.items() if count > 1)
+        return obj
 
     try:
-        value = json.loads(raw, object_pairs_hook=fields)
+        value = json.loads(raw, object_pairs_hook=build_object)
     except (ValueError, RecursionError):
         return ()
-    return tuple(_paths(value, "")) if seen else ()
+    return tuple(_paths(value, "")) if has_duplicates else ()
 
 
 def _paths(value: Any, path: str) -> Iterator[str]:

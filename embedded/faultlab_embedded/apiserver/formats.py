@@ -37,8 +37,10 @@ NO_OBJECT = {list: "array", dict: "object", str: "string", bool: "bool", type(No
 """Go's names for non-numeric value types."""
 
 MAX_DEPTH = 128
-"""The nesting limit of a request body. A much deeper object could be stored, but would then fail every list
-that has it."""
+"""The nesting limit of a request body.
+
+A much deeper object could be stored, but every list that contains it would then fail.
+"""
 _TOO_DEEP = f"the body is nested more than {MAX_DEPTH} levels deep"
 
 log = logging.getLogger(__name__)
@@ -46,32 +48,32 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Accepted:
-    """The first form in a request's Accept that can be produced."""
+    """The negotiated response format: the first one in the Accept header that the server can produce."""
 
     shape: Shape = "object"
     yaml: bool = False
 
 
 def accepted(request: web.Request, *, whole_only: bool = False) -> Accepted:
-    """Negotiates the response format; NotAcceptable if no accepted format is available.
+    """Negotiates the response format. Raises NotAcceptable if no accepted format is available.
 
-    With `whole_only` nothing is offered as a Table or as metadata.
+    With `whole_only`, the Table and metadata-only formats are not offered.
     """
     header = request.headers.get("Accept", "").strip()
     if not header:
         return Accepted()
-    known = False
+    has_known_media = False
     for offer in header.split(","):
         media, *rest = (part.strip() for part in offer.split(";"))
         parameters = dict(part.partition("=")[::2] for part in rest)
         shape = parameters.get("as", "object")
         if media in _JSON_TYPES or media in _YAML_TYPES:
-            known = True
+            has_known_media = True
             if shape == "object":
                 return Accepted(yaml=media in _YAML_TYPES)
             if not whole_only and _is_meta_shape(parameters):
                 return Accepted(shape)  # type: ignore[arg-type]
-    if known or whole_only:
+    if has_known_media or whole_only:
         raise NotAcceptable(f"only the following media types are accepted: {JSON}, {YAML}")
     raise NotAcceptable(
         f"406: Not Acceptable\n\nAvailable representations: {JSON}, {YAML}, {JSON};stream=watch", details={}
@@ -85,16 +87,16 @@ def _is_meta_shape(parameters: Mapping[str, str]) -> bool:
 
 
 def aggregated(request: web.Request) -> str | None:
-    """The content type of aggregated discovery where the client asks for it first (kubectl does)."""
+    """Returns the content type of aggregated discovery if the client prefers it (kubectl does), else None."""
     media, *rest = request.headers.get("Accept", "").partition(",")[0].replace(" ", "").split(";")
-    wanted = {"g=apidiscovery.k8s.io", "v=v2", "as=APIGroupDiscoveryList"}
-    return AGGREGATED if media == JSON and wanted <= set(rest) else None
+    required = {"g=apidiscovery.k8s.io", "v=v2", "as=APIGroupDiscoveryList"}
+    return AGGREGATED if media == JSON and required <= set(rest) else None
 
 
 def reply(
     body: bytes, *, status: int = 200, as_yaml: bool = False, warnings: Iterable[str] = ()
 ) -> web.Response:
-    """An answer from encoded JSON."""
+    """Builds a response from encoded JSON, converted to YAML if `as_yaml`."""
     response = web.Response(body=body, status=status, content_type=JSON)
     if as_yaml:
         text = yaml.safe_dump(msgspec.json.decode(body), sort_keys=False)
@@ -105,7 +107,7 @@ def reply(
 
 
 def add_warnings(response: web.StreamResponse, warnings: Iterable[str]) -> None:
-    """Headers that kubectl prints as `Warning: ...`; each once."""
+    """Adds a header for each distinct warning, which kubectl prints as `Warning: ...`."""
     for warning in dict.fromkeys(warnings):
         quoted = warning.replace("\\", "\\\\").replace('"', '\\"')
         response.headers.add("Warning", f'299 - "{quoted}"')
@@ -119,7 +121,7 @@ def reply_object(
     warnings: Iterable[str] = (),
     content_type: str = "",
 ) -> web.Response:
-    """An answer from an object."""
+    """Builds a JSON or YAML response that contains the object."""
     response = reply(msgspec.json.encode(obj), status=status, as_yaml=as_yaml, warnings=warnings)
     if content_type:
         response.headers["Content-Type"] = content_type
@@ -127,12 +129,12 @@ def reply_object(
 
 
 def reply_error(error: ApiError) -> web.Response:
-    """The `Status` of an error."""
+    """Builds a response that contains the error as a Kubernetes `Status`."""
     return reply_object(error.status(), status=error.code)
 
 
 async def read_body(request: web.Request, *, expected: str = "Object") -> Object:
-    """The request's body as an object, from JSON or YAML; UnsupportedMediaType or BadRequest otherwise."""
+    """Decodes the request's body from JSON, YAML or protobuf. Raises UnsupportedMediaType or BadRequest."""
     raw = await request.read()
     media = request.content_type if request.headers.get("Content-Type") else JSON
     if media == PROTOBUF:
@@ -147,31 +149,36 @@ async def read_body(request: web.Request, *, expected: str = "Object") -> Object
 
 
 def load_json(raw: bytes) -> Any:
-    """Raises BadRequest beyond MAX_DEPTH, and the decoder's errors for malformed JSON."""
+    """Decodes JSON. Raises BadRequest if it is nested beyond MAX_DEPTH, and the decoder's errors if
+    malformed.
+    """
     value = msgspec.json.decode(raw)
     if raw.count(b"{") + raw.count(b"[") <= MAX_DEPTH:
         return value
     level = [value] if isinstance(value, dict | list) else []
     for _ in range(MAX_DEPTH):
-        children = (each.values() if isinstance(each, dict) else each for each in level)
-        level = [child for each in children for child in each if isinstance(child, dict | list)]
+        next_level: list[Any] = []
+        for parent in level:
+            children = parent.values() if isinstance(parent, dict) else parent
+            next_level += [child for child in children if isinstance(child, dict | list)]
+        level = next_level
         if not level:
             return value
     raise BadRequest(_TOO_DEEP)
 
 
 def decode_json(raw: bytes, expected: str) -> Object:
-    """JSON bytes as an object; BadRequest with the decoder's words."""
+    """Decodes a JSON object. Raises BadRequest with the decoder's message, naming the `expected` kind."""
     try:
         value = load_json(raw)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        why = f"couldn't get version/kind; json parse error: {json_error(error)}"
-        raise _unrecognized(expected, why) from error
+        reason = f"couldn't get version/kind; json parse error: {json_error(error)}"
+        raise _unrecognized(expected, reason) from error
     return _as_object(value, expected)
 
 
 def decode_protobuf(raw: bytes, expected: str) -> Object:
-    """Protobuf bytes as an object; answers are never in protobuf."""
+    """Decodes an object from protobuf. Raises UnsupportedMediaType for an unknown kind, else BadRequest."""
     try:
         return protobuf.decode(raw)
     except protobuf.UnknownKind as error:
@@ -183,12 +190,12 @@ def decode_protobuf(raw: bytes, expected: str) -> Object:
 
 
 def json_error(error: Exception) -> str:
-    """Describes a JSON syntax error; where it ends too early, in Go's words."""
+    """Describes a JSON syntax error, using Go's message for truncated input."""
     return "unexpected end of JSON input" if "truncated" in str(error) else str(error)
 
 
 class _Loader(yaml.SafeLoader):
-    """Reads no aliases: a few lines of them can expand to gigabytes, and clients expand their own."""
+    """A YAML loader that rejects aliases. A few lines can expand to gigabytes; clients expand their own."""
 
     def compose_node(self, parent: yaml.Node | None, index: yaml.Node | int | None) -> yaml.Node:
         if self.check_event(yaml.AliasEvent):
@@ -202,7 +209,7 @@ class _Loader(yaml.SafeLoader):
         super().fetch_flow_collection_start(token_class)
 
     def construct_finite_float(self, node: yaml.ScalarNode) -> float:
-        """JSON would silently turn .inf and .nan into null."""
+        """Constructs a float, rejecting .inf and .nan, which JSON would silently turn into null."""
         value: float = self.construct_yaml_float(node)
         if not math.isfinite(value):
             raise yaml.YAMLError(f"line {node.start_mark.line + 1}: {node.value} is not a finite number")
@@ -214,7 +221,7 @@ _Loader.add_constructor("tag:yaml.org,2002:timestamp", lambda _, node: node.valu
 
 
 def load_yaml(raw: bytes) -> Any:
-    """One YAML document as JSON's types; ValueError with the parser's words."""
+    """Parses one YAML document into JSON types. Raises ValueError with the parser's message."""
     try:
         return load_json(raw)
     except (msgspec.DecodeError, UnicodeDecodeError):
@@ -223,7 +230,7 @@ def load_yaml(raw: bytes) -> Any:
         value = yaml.load(raw, _Loader)
     except (yaml.YAMLError, UnicodeDecodeError, LookupError) as error:  # LookupError: `!!bool maybe`
         raise ValueError(f"yaml: {' '.join(str(error).split())}") from error
-    # Through JSON, so that nothing but JSON's types is left.
+    # A round trip through JSON leaves only JSON types.
     try:
         return load_json(msgspec.json.encode(value))
     except (TypeError, msgspec.MsgspecError) as error:
@@ -231,7 +238,7 @@ def load_yaml(raw: bytes) -> Any:
 
 
 def decode_yaml(raw: bytes, expected: str) -> Object:
-    """One YAML document as an object; BadRequest with the parser's words."""
+    """Decodes an object from one YAML document. Raises BadRequest with the parser's message."""
     try:
         return _as_object(load_yaml(raw), expected)
     except ValueError as error:
@@ -253,8 +260,7 @@ def _unrecognized(expected: str, why: str) -> BadRequest:
 
 @web.middleware
 async def errors_as_status(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Every error leaves as a Kubernetes Status; what nobody foresaw as a 500 that names it, with a log
-    entry."""
+    """Turns errors into Kubernetes Status responses. An unexpected error is logged and becomes a 500."""
     try:
         return await handler(request)
     except NotServed as error:

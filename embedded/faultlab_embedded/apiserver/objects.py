@@ -42,12 +42,12 @@ from faultlab_embedded.store.registry import DeleteOptions, Registry, Write
 from faultlab_embedded.store.views import show_as, store_as
 
 MAX_WATCHES = 2_000
-"""Open at a time; one more gets 429."""
+"""The limit on concurrent watches. Further requests get 429."""
 Answer = Callable[[web.Request, Target], Awaitable[web.StreamResponse]]
 
 
 class Objects:
-    """Handlers of collections and single objects, main resource and status alike."""
+    """Handlers for collections, single objects and their status subresource."""
 
     def __init__(self, registry: Registry, settings: Settings) -> None:
         self._registry = registry
@@ -55,7 +55,7 @@ class Objects:
         self._streams: set[WatchStream] = set()
 
     async def handle(self, request: web.Request, target: Target) -> web.StreamResponse:
-        """Answer a request on a resource or its status."""
+        """Handles a request for a resource or its status."""
         on_collection: dict[str, Answer] = {
             "GET": self._list_or_watch,
             "POST": self._create,
@@ -64,15 +64,15 @@ class Objects:
         on_object: dict[str, Answer] = {"GET": self._get, "PUT": self._replace, "PATCH": self._patch}
         if target.subresource is None:
             on_object["DELETE"] = self._delete
-        answers = on_collection if target.name is None else on_object
-        answer = answers.get(request.method)
+        handlers = on_collection if target.name is None else on_object
+        handler = handlers.get(request.method)
         if target.resource.namespaced and target.namespace is None and request.method != "GET":
-            answer = None
+            handler = None
         if request.method == "DELETE" and target.name is None and not target.resource.collection_deletes:
-            answer = None
-        if answer is None:
+            handler = None
+        if handler is None:
             raise _refused(request.method, target)
-        response = await answer(request, target)
+        response = await handler(request, target)
         if target.resource.warning and not response.prepared:
             add_warnings(response, [target.resource.warning])
         if self._has_private_ip(target) and target.name and is_describe(request):
@@ -89,19 +89,19 @@ class Objects:
     # Reading
 
     async def _get(self, request: web.Request, target: Target) -> web.StreamResponse:
-        want = accepted(request)
+        response_format = accepted(request)
         check_read(self._registry, request.query)
         record = self._registry.record(_storage(target), target.namespace, _name(target))
-        body = self._shape(request, target, want).record(record)
-        return reply(body, as_yaml=want.yaml)
+        body = self._shape(request, target, response_format).record(record)
+        return reply(body, as_yaml=response_format.yaml)
 
     async def _list_or_watch(self, request: web.Request, target: Target) -> web.StreamResponse:
         if flag(request.query, "watch"):
             return await self._watch(request, target)
         check_version(self._registry, request.query)
-        want = accepted(request)
+        response_format = accepted(request)
         records, meta = page(self._registry, target, request.query)
-        return self._listed(request, target, want, records, meta)
+        return self._listed(request, target, response_format, records, meta)
 
     def _listed(
         self, request: web.Request, target: Target, want: Accepted, records: Sequence[Record], meta: Object
@@ -126,41 +126,41 @@ class Objects:
             self._streams.discard(stream)
 
     async def stop_watches(self, _: web.Application) -> None:
-        """End every open watch, for `on_shutdown`."""
+        """Ends every open watch. Registered with `on_shutdown`."""
         for stream in self._streams:
             stream.stop()
 
     # Writing
 
     async def _create(self, request: web.Request, target: Target) -> web.StreamResponse:
-        want = accepted(request)
+        response_format = accepted(request)
         obj = await read_body(request, expected=target.resource.kind)
         write = replace(write_of(request), twice=fields_given_twice(await request.read()))
         obj = _placed(target, obj)
         created = self._registry.create(_storage(target), store_as(target.resource, obj), write)
-        return self._answer(request, target, want, created, write, status=201)
+        return self._answer(request, target, response_format, created, write, status=201)
 
     async def _replace(self, request: web.Request, target: Target) -> web.StreamResponse:
-        want = accepted(request)
+        response_format = accepted(request)
         obj = _placed(target, await read_body(request, expected=target.resource.kind))
-        there = self._registry.record(_storage(target), target.namespace, _name(target))
+        current = self._registry.record(_storage(target), target.namespace, _name(target))
         write = replace(write_of(request), twice=fields_given_twice(await request.read()))
         meta = obj["metadata"]
         # An object with another uid is reported as a conflict first.
-        ours = not meta.get("uid") or meta["uid"] == there.uid
-        if target.resource.custom and not meta.get("resourceVersion") and ours:
+        is_same_object = not meta.get("uid") or meta["uid"] == current.uid
+        if target.resource.custom and not meta.get("resourceVersion") and is_same_object:
             decode(target.resource, copy(obj), strict=write.strict, warnings=None, twice=write.twice)
             error = FieldError.invalid("metadata.resourceVersion", 0, "must be specified for an update")
             raise Invalid.of(target.resource.plural, target.resource.group, _name(target), [error])
         stored = store_as(target.resource, obj)
         updated = self._registry.update(_storage(target), stored, target.subresource, write)
-        return self._answer(request, target, want, updated, write)
+        return self._answer(request, target, response_format, updated, write)
 
     async def _patch(self, request: web.Request, target: Target) -> web.StreamResponse:
-        want = accepted(request)
+        response_format = accepted(request)
         write = write_of(request)
         if request.content_type == APPLY_PATCH:
-            return await self._apply(request, target, want, write)
+            return await self._apply(request, target, response_format, write)
         if "force" in request.query:
             error = FieldError.forbidden("force", "may not be specified for non-apply patch")
             raise Invalid.of("PatchOptions", "meta.k8s.io", "", [error])
@@ -173,7 +173,7 @@ class Objects:
         patched = self._registry.modify(
             _storage(target), target.namespace, _name(target), change_stored, target.subresource, write
         )
-        return self._answer(request, target, want, patched, write)
+        return self._answer(request, target, response_format, patched, write)
 
     async def _apply(
         self, request: web.Request, target: Target, want: Accepted, write: Write
@@ -192,25 +192,25 @@ class Objects:
         return self._answer(request, target, want, applied, write, status=200 if existed else 201)
 
     async def _delete(self, request: web.Request, target: Target) -> web.StreamResponse:
-        want = accepted(request)
+        response_format = accepted(request)
         options = await _delete_options(request)
         write = write_of(request)
         resource, name = _storage(target), _name(target)
-        left = self._registry.remove(resource, target.namespace, name, options, write)
-        shown = show_as(target.resource, target.version, left.obj)
+        removal = self._registry.remove(resource, target.namespace, name, options, write)
+        obj = show_as(target.resource, target.version, removal.obj)
         warning_texts = [ORPHANS_WARNING] if resource == JOBS and options.propagation is None else []
-        if left.gone and not target.resource.returns_deleted:
-            return reply_object(_deleted(target, shown), as_yaml=want.yaml, warnings=warning_texts)
-        return reply_object(shown, status=200, as_yaml=want.yaml, warnings=warning_texts)
+        if removal.gone and not target.resource.returns_deleted:
+            return reply_object(_deleted(target, obj), as_yaml=response_format.yaml, warnings=warning_texts)
+        return reply_object(obj, status=200, as_yaml=response_format.yaml, warnings=warning_texts)
 
     async def _delete_collection(self, request: web.Request, target: Target) -> web.StreamResponse:
-        want = accepted(request)
+        response_format = accepted(request)
         options = await _delete_options(request)
         write = write_of(request)
         records, meta = page(self._registry, target, request.query)
         for record in records:
             self._registry.remove(record.resource, record.namespace, record.name, options, write)
-        return self._listed(request, target, want, records, meta)
+        return self._listed(request, target, response_format, records, meta)
 
     def _answer(
         self,
@@ -243,12 +243,15 @@ def _storage(target: Target) -> str:
 
 
 def _name(target: Target) -> str:
-    assert target.name is not None  # collections are handled apart
+    assert target.name is not None  # collections are handled separately
     return target.name
 
 
 def _placed(target: Target, obj: Object) -> Object:
-    """The object with the path's namespace, name and version, or BadRequest where it says otherwise."""
+    """Fills in the object's kind, version, namespace and name from the URL.
+
+    Raises BadRequest on a mismatch.
+    """
     resource = target.resource
     obj.setdefault("apiVersion", resource.api_version(target.version))
     obj.setdefault("kind", resource.kind)
@@ -295,6 +298,7 @@ async def _delete_options(request: web.Request) -> DeleteOptions:
 
 
 def _deleted(target: Target, obj: Object) -> Object:
+    """Builds the Status that reports a successful deletion."""
     details = {"name": target.name, "kind": target.resource.plural, "uid": obj["metadata"]["uid"]}
     if target.resource.group:
         details["group"] = target.resource.group

@@ -23,11 +23,11 @@ from faultlab_embedded.store.errors import NotAcceptable, NotFound
 _PATCHES_OF_ALL = (APPLY_PATCH, JSON_PATCH, MERGE_PATCH)
 V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 _V2_ASKED = re.compile(r"proto-openapi\.spec\.v2[.@]v1\.0\+protobuf")
-"""Clients write an @, which is no part of a media type."""
+"""Matches the Accept header for OpenAPI v2. Clients write an @, which is not valid in a media type."""
 
 
 class OpenApi:
-    """Handlers of /openapi/v3 and below; a document is made when it is first asked for."""
+    """Handlers of /openapi/v3 and below. Each document is built when it is first requested."""
 
     def __init__(self, catalog: Catalog, git_version: str) -> None:
         self._catalog = catalog
@@ -61,8 +61,11 @@ class OpenApi:
         return reply(self._documents[path])
 
     async def v2(self, request: web.Request) -> web.Response:
-        """kubectl looks into version 2 for the schema of a `kind: List`. It finds none there, and leaves the
-        items' validation to the server, which checks them anyway."""
+        """Serves an empty OpenAPI v2 document.
+
+        kubectl looks in version 2 for the schema of a `kind: List`. Finding none, it leaves validation of the
+        items to the server, which checks them anyway.
+        """
         if not _V2_ASKED.search(request.headers.get("Accept", "")):
             raise NotAcceptable("this server has OpenAPI v3 only (/openapi/v3): use kubectl 1.27 or later")
         info = _field(1, b"Kubernetes") + _field(2, self._git_version.encode())
@@ -70,41 +73,43 @@ class OpenApi:
         return web.Response(body=document, content_type=V2_PROTOBUF)
 
     def _refresh(self) -> None:
+        """Drops the cached documents if the catalog has changed."""
         if self._revision != self._catalog.revision:
             self._documents.clear()
             self._revision = self._catalog.revision
 
     def _by_path(self) -> dict[str, list[tuple[Resource, str]]]:
-        found: dict[str, list[tuple[Resource, str]]] = {}
+        """Returns the (resource, version) pairs by group version path, such as `apis/apps/v1`."""
+        by_path: dict[str, list[tuple[Resource, str]]] = {}
         for resource in self._catalog:
             for version in resource.versions:
                 path = f"apis/{resource.group}/{version}" if resource.group else f"api/{version}"
-                found.setdefault(path, []).append((resource, version))
-        return found
+                by_path.setdefault(path, []).append((resource, version))
+        return by_path
 
 
 def _field(number: int, content: bytes) -> bytes:
-    """A short text or message of a protobuf message."""
+    """Encodes a length-delimited protobuf field (a string or message) of under 128 bytes."""
     assert len(content) < 128, "longer ones need more than a byte for their length"
     return bytes((number << 3 | 2, len(content))) + content
 
 
 def _document(path: str, resources: list[tuple[Resource, str]], git_version: str) -> Object:
-    known = definitions()
+    all_definitions = definitions()
     schemas: dict[str, Any] = {}
     paths: dict[str, Any] = {}
     for resource, version in resources:
         name = _schema_name(resource, version)
         if resource.custom:
-            _include(f"{META}.ObjectMeta", known, schemas)
+            _include(f"{META}.ObjectMeta", all_definitions, schemas)
             schemas[name] = _custom_schema(resource, version)
         else:
-            _include(name, known, schemas)
+            _include(name, all_definitions, schemas)
             if name in schemas:
                 schemas[name]["x-kubernetes-group-version-kind"] = [_gvk(resource, version)]
         paths |= _paths(f"/{path}", resource, version, name)
-    _include(f"{META}.Status", known, schemas)
-    _include(f"{META}.DeleteOptions", known, schemas)
+    _include(f"{META}.Status", all_definitions, schemas)
+    _include(f"{META}.DeleteOptions", all_definitions, schemas)
     return {
         "openapi": "3.0.0",
         "info": {"title": "Kubernetes", "version": git_version},
@@ -124,7 +129,7 @@ def _gvk(resource: Resource, version: str) -> dict[str, str]:
 
 
 def _include(name: str, known: dict[str, Any], schemas: dict[str, Any]) -> None:
-    """Add a definition and everything that it refers to."""
+    """Adds a definition, and every definition that it refers to, to `schemas`."""
     if name in schemas or name not in known:
         return
     schemas[name] = _published(known[name])
@@ -133,10 +138,12 @@ def _include(name: str, known: dict[str, Any], schemas: dict[str, Any]) -> None:
 
 
 def _published(schema: Any) -> Any:
-    """A definition as kube-apiserver publishes it: a described `$ref` is wrapped, int-or-string spelled
-    out."""
+    """Converts a definition to the form that kube-apiserver publishes.
+
+    A `$ref` with sibling keys is wrapped in `allOf`, and int-or-string becomes a `oneOf`.
+    """
     if isinstance(schema, list):
-        return [_published(item) for item in schema]
+        return [_published(element) for element in schema]
     if not isinstance(schema, dict):
         return schema
     if isinstance(schema.get("$ref"), str):
@@ -151,19 +158,24 @@ def _published(schema: Any) -> Any:
 
 
 def _references(schema: Any) -> list[str]:
+    """Returns the names of the definitions that a schema refers to directly."""
+    names: list[str] = []
     if isinstance(schema, list):
-        return [name for item in schema for name in _references(item)]
+        for element in schema:
+            names += _references(element)
+        return names
     if not isinstance(schema, dict):
         return []
-    found = [name for value in schema.values() for name in _references(value)]
+    for value in schema.values():
+        names += _references(value)
     if isinstance(schema.get("$ref"), str):
-        found.append(schema["$ref"].removeprefix(REFERENCE))
-    return found
+        names.append(schema["$ref"].removeprefix(REFERENCE))
+    return names
 
 
 def _custom_schema(resource: Resource, version: str) -> Object:
-    own = resource.strategy(version).published_schema()
-    properties = dict(own.get("properties") or {})
+    published = resource.strategy(version).published_schema()
+    properties = dict(published.get("properties") or {})
     properties["apiVersion"] = {
         "type": "string",
         "description": "The group and version of the object's schema.",
@@ -173,14 +185,18 @@ def _custom_schema(resource: Resource, version: str) -> Object:
         "description": "Standard object's metadata.",
         "allOf": [{"$ref": f"{REFERENCE}{META}.ObjectMeta"}],
     }
-    return {**own, "properties": properties, "x-kubernetes-group-version-kind": [_gvk(resource, version)]}
+    return {
+        **published,
+        "properties": properties,
+        "x-kubernetes-group-version-kind": [_gvk(resource, version)],
+    }
 
 
 def _paths(prefix: str, resource: Resource, version: str, schema: str) -> Object:
-    """The operations on a resource; what kubectl looks for is the patch with its kind and fieldValidation."""
+    """Builds a resource's OpenAPI paths. kubectl looks for the patch operation's kind and fieldValidation."""
     base = f"{prefix}/namespaces/{{namespace}}" if resource.namespaced else prefix
     gvk = _gvk(resource, version)
-    place = ["namespace"] if resource.namespaced else []
+    path_parameters = ["namespace"] if resource.namespaced else []
     body = {"$ref": f"{REFERENCE}{schema}"}
     collection: Object = {
         "get": _operation(
@@ -188,14 +204,14 @@ def _paths(prefix: str, resource: Resource, version: str, schema: str) -> Object
         ),
         "post": _operation("post", gvk, body, ["dryRun", "fieldManager", "fieldValidation"], reads=True),
         "delete": _operation("deletecollection", gvk, body, ["labelSelector", "fieldSelector", "dryRun"]),
-        "parameters": [_parameter(name, "path") for name in place],
+        "parameters": [_parameter(name, "path") for name in path_parameters],
     }
     single: Object = {
         "get": _operation("get", gvk, body, []),
         "put": _operation("put", gvk, body, ["dryRun", "fieldManager", "fieldValidation"], reads=True),
         "patch": _patch(gvk, body, custom=resource.custom),
         "delete": _operation("delete", gvk, body, ["dryRun", "gracePeriodSeconds", "propagationPolicy"]),
-        "parameters": [_parameter(name, "path") for name in ("name", *place)],
+        "parameters": [_parameter(name, "path") for name in ("name", *path_parameters)],
     }
     paths: Object = {f"{base}/{resource.plural}": collection, f"{base}/{resource.plural}/{{name}}": single}
     if resource.has_status:
@@ -217,7 +233,10 @@ def _operation(action: str, gvk: Object, body: Object, queries: list[str], *, re
 
 
 def _patch(gvk: Object, body: Object, *, custom: bool) -> Object:
-    """kubectl sends a strategic merge wherever one is offered; custom resources take none."""
+    """Builds the patch operation.
+
+    Custom resources must not offer strategic merge patches, since kubectl sends one whenever it is offered.
+    """
     operation = _operation("patch", gvk, body, ["dryRun", "fieldManager", "fieldValidation", "force"])
     types = _PATCHES_OF_ALL if custom else (*_PATCHES_OF_ALL, STRATEGIC_MERGE_PATCH)
     patch = {"schema": {"type": "object"}}

@@ -26,13 +26,13 @@ MATCH = "resourceVersionMatch"
 
 
 def check_read(registry: Registry, query: Mapping[str, str]) -> None:
-    """Whether an object can be read as it is asked for: objects are shown as they are now."""
+    """Raises an API error if a get request names a resourceVersion that is malformed or in the future."""
     try:
-        asked = version_number(query) or 0
+        requested = version_number(query) or 0
     except ValueError as error:
         raise Unclassified(str(error)) from None
-    if asked > registry.version:
-        raise GatewayTimeout.ahead(asked, registry.version)
+    if requested > registry.version:
+        raise GatewayTimeout.ahead(requested, registry.version)
 
 
 def check_version(registry: Registry, query: Mapping[str, str]) -> None:
@@ -41,22 +41,22 @@ def check_version(registry: Registry, query: Mapping[str, str]) -> None:
     if errors := _wrong_match(query):
         raise Invalid.of("ListOptions", "meta.k8s.io", "", errors)
     try:
-        asked = version_number(query)
+        requested = version_number(query)
     except ValueError as error:
         raise BadRequest(f"invalid resource version: {error}") from None
-    if not asked:
+    if not requested:
         return
     if query.get("continue"):
         raise BadRequest("specifying resource version is not allowed when using continue")
-    if asked > registry.version:
-        raise GatewayTimeout.ahead(asked, registry.version)
-    if query.get(MATCH) == "Exact" and asked != registry.version:
-        raise Expired(f"The resourceVersion for the provided list is too old: {asked}")
+    if requested > registry.version:
+        raise GatewayTimeout.ahead(requested, registry.version)
+    if query.get(MATCH) == "Exact" and requested != registry.version:
+        raise Expired(f"The resourceVersion for the provided list is too old: {requested}")
 
 
 def _wrong_match(query: Mapping[str, str]) -> list[FieldError]:
     """Validates resourceVersionMatch against the other options."""
-    errors = []
+    errors: list[FieldError] = []
     if match := query.get(MATCH, ""):
         version = query.get("resourceVersion", "")
         if not version:
@@ -75,22 +75,25 @@ def _wrong_match(query: Mapping[str, str]) -> list[FieldError]:
 
 
 def page(registry: Registry, target: Target, query: Mapping[str, str]) -> tuple[list[Record], Object]:
-    """One page and the list's metadata. A continued list reads the current state, not a snapshot."""
+    """Returns one page of records and the list's metadata.
+
+    A continued list reads the current state, not a snapshot.
+    """
     meta: Object = {"resourceVersion": str(registry.version)}
     limit = max(integer(query, "limit") or 0, 0)
     resource = target.resource
     selection = selection_of(target, query)
-    every = list(registry.records(resource.stored_as or resource.key, selection))
+    matching = list(registry.records(resource.stored_as or resource.key, selection))
     start = 0
     if token := query.get("continue"):
         after = _read_continue(token)
-        start = bisect.bisect_right(every, after, key=lambda record: (record.namespace, record.name))
-    found = list(islice(every, start, start + limit if limit else None))
-    if left := len(every) - start - len(found):
-        meta["continue"] = _write_continue(found[-1])
+        start = bisect.bisect_right(matching, after, key=lambda record: (record.namespace, record.name))
+    records = list(islice(matching, start, start + limit if limit else None))
+    if remaining := len(matching) - start - len(records):
+        meta["continue"] = _write_continue(records[-1])
         if selection.labels is None and selection.fields is None:
-            meta["remainingItemCount"] = left
-    return found, meta
+            meta["remainingItemCount"] = remaining
+    return records, meta
 
 
 def _write_continue(record: Record) -> str:
@@ -99,6 +102,7 @@ def _write_continue(record: Record) -> str:
 
 
 def _read_continue(token: str) -> tuple[str, str]:
+    """Returns the (namespace, name) after which a list continues. Raises BadRequest for an invalid token."""
     try:
         namespace, name = msgspec.json.decode(base64.urlsafe_b64decode(token), type=tuple[str, str])
     except (ValueError, msgspec.MsgspecError):

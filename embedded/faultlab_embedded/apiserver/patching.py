@@ -28,7 +28,10 @@ Change = Callable[[Object], Object]
 
 
 async def read_change(request: web.Request, resource: Resource) -> Change:
-    """The change that a patch makes; UnsupportedMediaType or BadRequest where it is none."""
+    """Reads a PATCH body and returns a function that applies it.
+
+    Raises UnsupportedMediaType or BadRequest.
+    """
     media = request.content_type
     raw = await request.read()
     if media == JSON_PATCH:
@@ -49,7 +52,10 @@ async def read_change(request: web.Request, resource: Resource) -> Change:
 
 
 def read_applied(raw: bytes, name: str) -> Object:
-    """The object that an apply sends for the path of `name`; BadRequest where it does not say what it is."""
+    """Parses the body of a server-side apply to `name`.
+
+    Raises BadRequest if it lacks apiVersion, kind or name.
+    """
     try:
         value = load_yaml(raw)
     except ValueError as error:
@@ -70,12 +76,12 @@ def read_applied(raw: bytes, name: str) -> Object:
 
 
 def json_patch(raw: bytes) -> Change:
-    """The change of an RFC 6902 patch."""
+    """Parses an RFC 6902 patch and returns a function that applies it."""
     operations = _read_json(raw, "error decoding patch: ")
     if not isinstance(operations, list):
         raise BadRequest(f"error decoding patch: {no_object(operations, '[]handlers.jsonPatchOp')}")
-    if wrong := [operation for operation in operations if not isinstance(operation, dict)]:
-        raise BadRequest(f"error decoding patch: {no_object(wrong[0], 'handlers.jsonPatchOp')}")
+    if non_objects := [operation for operation in operations if not isinstance(operation, dict)]:
+        raise BadRequest(f"error decoding patch: {no_object(non_objects[0], 'handlers.jsonPatchOp')}")
     if len(operations) > MAX_OPERATIONS:
         raise BadRequest(
             f"the JSON patch has {len(operations)} operations, at most {MAX_OPERATIONS} are taken"
@@ -94,8 +100,10 @@ def json_patch(raw: bytes) -> Change:
 
 
 def _lenient(operation: Any, obj: Object) -> Any:
-    """The operation; a replacement of a member that an object does not have adds it, as kube-apiserver does
-    it, which RFC 6902 forbids."""
+    """Turns a `replace` of an object's member into an `add`, and returns other operations unchanged.
+
+    kube-apiserver allows replacing a member that does not exist, which RFC 6902 forbids.
+    """
     if operation["op"] != "replace" or not operation["path"]:
         return operation
     parent, _ = jsonpointer.JsonPointer(operation["path"]).to_last(obj)

@@ -1,7 +1,7 @@
 """Tells users how to reach a pod, in the two places where they see its IP address.
 
 The address exists only inside the embedded world. Dialled from outside, it leaves by the machine's default
-route and may reach somebody else. Objects, and the default columns, stay as a cluster has them.
+route and may reach somebody else. Objects, and the default columns, are the same as on a cluster.
 """
 
 from __future__ import annotations
@@ -26,5 +26,8 @@ ACCESS_WARNING = (
 
 
 def is_describe(request: web.Request) -> bool:
-    """kubectl names its subcommand in a header (KEP-859), and so does `faultlab describe`."""
+    """Returns whether the request comes from `kubectl describe` or `faultlab describe`.
+
+    Both name their subcommand in a header (KEP-859).
+    """
     return request.headers.get("Kubectl-Command", "").endswith(" describe")

@@ -12,42 +12,47 @@ from faultlab_embedded.apiserver.formats import Object, read_body, reply_object
 
 
 def reviews(tokens: Mapping[str, str]) -> list[web.AbstractRouteDef]:
-    """Handlers of the reviews of access (everybody may do everything) and of TokenReview."""
+    """Returns the routes for TokenReview and the self-subject reviews, which allow every user everything."""
 
-    async def access(request: web.Request) -> web.Response:
+    async def review_access(request: web.Request) -> web.Response:
         body = await read_body(request, expected="SelfSubjectAccessReview")
         reason = "any valid token may do anything in the embedded world"
         return reply_object({**body, "status": {"allowed": True, "reason": reason}}, status=201)
 
-    async def rules(request: web.Request) -> web.Response:
+    async def review_rules(request: web.Request) -> web.Response:
         body = await read_body(request, expected="SelfSubjectRulesReview")
-        every: Object = {"verbs": ["*"]}
+        all_verbs: Object = {"verbs": ["*"]}
         status = {
-            "resourceRules": [{**every, "apiGroups": ["*"], "resources": ["*"]}],
-            "nonResourceRules": [{**every, "nonResourceURLs": ["*"]}],
+            "resourceRules": [{**all_verbs, "apiGroups": ["*"], "resources": ["*"]}],
+            "nonResourceRules": [{**all_verbs, "nonResourceURLs": ["*"]}],
             "incomplete": False,
         }
         return reply_object({**body, "status": status}, status=201)
 
-    async def token(request: web.Request) -> web.Response:
+    async def review_token(request: web.Request) -> web.Response:
         body = await read_body(request, expected="TokenReview")
         spec = body.get("spec") or {}
-        asked = str(spec.get("token", "")).encode()
+        reviewed_token = str(spec.get("token", "")).encode()
         user = next(
-            (name for known, name in tokens.items() if hmac.compare_digest(known.encode(), asked)), None
+            (
+                name
+                for valid_token, name in tokens.items()
+                if hmac.compare_digest(valid_token.encode(), reviewed_token)
+            ),
+            None,
         )
         status: Object = {"authenticated": user is not None}
         if user is not None:
             status["user"] = {"username": user, "groups": ["system:authenticated"]}
         return reply_object({**body, "status": status}, status=201)
 
-    async def who(request: web.Request) -> web.Response:
+    async def review_self(request: web.Request) -> web.Response:
         body = await read_body(request, expected="SelfSubjectReview")
         return reply_object({**body, "status": {"userInfo": {"username": request[USER]}}}, status=201)
 
     return [
-        web.post("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", access),
-        web.post("/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", rules),
-        web.post("/apis/authentication.k8s.io/v1/tokenreviews", token),
-        web.post("/apis/authentication.k8s.io/v1/selfsubjectreviews", who),
+        web.post("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", review_access),
+        web.post("/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", review_rules),
+        web.post("/apis/authentication.k8s.io/v1/tokenreviews", review_token),
+        web.post("/apis/authentication.k8s.io/v1/selfsubjectreviews", review_self),
     ]

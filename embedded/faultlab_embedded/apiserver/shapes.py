@@ -1,4 +1,4 @@
-"""Objects and lists as a client asked for them: whole, as a Table's rows, or metadata only."""
+"""Encodes objects and lists in the form that a client requested: whole, as a Table, or metadata only."""
 
 from __future__ import annotations
 
@@ -18,30 +18,30 @@ META_V1 = "meta.k8s.io/v1"
 
 
 class Shape:
-    """Encodes objects of one target whole; the base of the others."""
+    """Encodes a target's objects in full. Subclasses encode the other representations."""
 
     def __init__(self, target: Target) -> None:
         self.target = target
 
     def record(self, record: Record) -> bytes:
-        """A stored object."""
+        """Encodes a stored object."""
         return encode_as(self.target.resource, self.target.version, record)
 
     def item(self, record: Record) -> bytes:
-        """A stored object inside a list."""
+        """Encodes a stored object as an item of a list."""
         return encode_item(self.target.resource, self.target.version, record)
 
     def object(self, obj: Object) -> bytes:
-        """An object that was just written, as it is stored."""
+        """Encodes an object that was just written, given in its storage version."""
         return msgspec.json.encode(show_as(self.target.resource, self.target.version, obj))
 
     def list(self, records: Sequence[Record], meta: Object) -> bytes:
-        """A list with its metadata."""
+        """Encodes a list with its metadata."""
         resource = self.target.resource
         return self._joined(resource.list_kind, resource.api_version(self.target.version), records, meta)
 
     def for_watch(self) -> Callable[[Record], bytes]:
-        """Selects the representation of objects in watch events."""
+        """Returns the function that encodes the objects of one watch's events."""
         return self.record
 
     def _joined(self, kind: str, api_version: str, records: Sequence[Record], meta: Object) -> bytes:
@@ -51,7 +51,7 @@ class Shape:
 
 
 class MetadataShape(Shape):
-    """PartialObjectMetadata."""
+    """Encodes objects as PartialObjectMetadata."""
 
     def item(self, record: Record) -> bytes:
         return self.record(record)
@@ -67,7 +67,7 @@ class MetadataShape(Shape):
 
 
 class TableShape(Shape):
-    """Table with the resource's columns."""
+    """Encodes objects as rows of a Table with the resource's columns."""
 
     def __init__(self, target: Target, query: Mapping[str, str], extra_columns: Columns = ()) -> None:
         super().__init__(target)
@@ -89,26 +89,28 @@ class TableShape(Shape):
         return self._table([record.decode() for record in records], meta)
 
     def for_watch(self) -> Callable[[Record], bytes]:
-        headed = False
+        header_sent = False
 
         def encode(record: Record) -> bytes:
-            nonlocal headed
-            body = self._table([record.decode()], {"resourceVersion": str(record.version)}, head=not headed)
-            headed = True
+            nonlocal header_sent
+            body = self._table(
+                [record.decode()], {"resourceVersion": str(record.version)}, head=not header_sent
+            )
+            header_sent = True
             return body
 
         return encode
 
     def _table(self, objects: Sequence[Object], meta: Object, *, head: bool = True) -> bytes:
-        shown = [show_as(self.target.resource, self.target.version, obj) for obj in objects]
-        included: Sequence[Object | None] = [None] * len(shown)
+        converted = [show_as(self.target.resource, self.target.version, obj) for obj in objects]
+        included: Sequence[Object | None] = [None] * len(converted)
         if self._include != "None":
-            included = shown if self._include == "Object" else [partial(obj) for obj in shown]
-        return msgspec.json.encode(table(self._columns, shown, included, meta, head=head))
+            included = converted if self._include == "Object" else [partial(obj) for obj in converted]
+        return msgspec.json.encode(table(self._columns, converted, included, meta, head=head))
 
 
 def partial(obj: Object) -> Object:
-    """An object's metadata as PartialObjectMetadata."""
+    """Returns an object's metadata as PartialObjectMetadata."""
     return {"kind": "PartialObjectMetadata", "apiVersion": META_V1, "metadata": obj["metadata"]}
 
 
@@ -120,8 +122,10 @@ def shape_of(
     is_list: bool = False,
     extra_columns: Columns = (),
 ) -> Shape:
-    """The encoder for what the client accepts. NotAcceptable where a list is wanted as an object's metadata,
-    or the other way round."""
+    """Returns the encoder for the negotiated format.
+
+    Raises NotAcceptable if the client requests a list as a single object's metadata, or the reverse.
+    """
     if want.shape == "Table":
         return TableShape(target, query, extra_columns)
     if want.shape == "object":

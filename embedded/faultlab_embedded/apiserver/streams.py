@@ -16,45 +16,48 @@ LIVENESS_CHECK_S = 5.0
 
 
 def has_left(request: web.Request) -> bool:
-    """Whether the client's connection is gone."""
+    """Returns whether the client's connection is closed or closing."""
     transport = request.transport
     return transport is None or transport.is_closing()
 
 
 async def send(response: web.StreamResponse, data: bytes) -> None:
-    """Write, waiting for the client. Raises TimeoutError or ConnectionError where it does not take it."""
+    """Writes data, waiting for the client to read it.
+
+    Raises TimeoutError or ConnectionError if it does not.
+    """
     async with asyncio.timeout(WRITE_TIMEOUT_S):
         await response.write(data)
 
 
 async def pump(request: web.Request, response: web.StreamResponse, pieces: AsyncIterator[bytes]) -> None:
-    """Pass pieces on until they end or the client goes; the iterator is closed either way.
+    """Streams chunks to the client until they end or the client disconnects, then closes the iterator.
 
-    An error that comes instead of the first piece is raised while the answer can still become a Status,
-    unless it takes longer than HEADERS_AFTER_S.
+    The headers are delayed for up to HEADERS_AFTER_S, so that an error in place of the first chunk is raised
+    while the response can still become a Status.
     """
-    waiting = asyncio.ensure_future(anext(pieces, None))
+    next_chunk = asyncio.ensure_future(anext(pieces, None))
     try:
         if not response.prepared:
-            await asyncio.wait((waiting,), timeout=HEADERS_AFTER_S)
-            if waiting.done():
-                waiting.result()
+            await asyncio.wait((next_chunk,), timeout=HEADERS_AFTER_S)
+            if next_chunk.done():
+                next_chunk.result()
             await response.prepare(request)
         while True:
-            while not waiting.done():
-                await asyncio.wait((waiting,), timeout=LIVENESS_CHECK_S)
-                if not waiting.done() and has_left(request):
+            while not next_chunk.done():
+                await asyncio.wait((next_chunk,), timeout=LIVENESS_CHECK_S)
+                if not next_chunk.done() and has_left(request):
                     return
-            piece = waiting.result()
-            if piece is None:
+            chunk = next_chunk.result()
+            if chunk is None:
                 break
-            await send(response, piece)
-            waiting = asyncio.ensure_future(anext(pieces, None))
+            await send(response, chunk)
+            next_chunk = asyncio.ensure_future(anext(pieces, None))
         await response.write_eof()
     except (ConnectionError, TimeoutError):
-        pass  # the client is gone, or takes nothing
+        pass  # the client has disconnected, or stopped reading
     finally:
-        await _close(waiting, pieces)
+        await _close(next_chunk, pieces)
 
 
 async def _close(waiting: asyncio.Future[bytes | None], pieces: AsyncIterator[bytes]) -> None:

@@ -14,10 +14,10 @@ Columns = Sequence[Column]
 
 
 def columns_of(resource: Resource, version: str) -> Columns:
-    """A resource's columns: built in, from its CRD, or name and age."""
+    """Returns a resource's columns: the built-in ones, those from its CRD, or else name and age."""
     if resource.custom:
-        own = [custom_column(definition) for definition in resource.columns.get(version, ())]
-        return (NAME, *(own or [age_column("date")]))
+        crd_columns = [custom_column(definition) for definition in resource.columns.get(version, ())]
+        return (NAME, *(crd_columns or [age_column("date")]))
     return BUILTIN_COLUMNS.get(resource.key, (NAME, age_column()))
 
 
@@ -29,14 +29,17 @@ def table(
     *,
     head: bool,
 ) -> Object:
-    """A Table of objects. `included` are what the rows carry as `object`; without `head` no column
-    definitions (in a watch only the first event has them)."""
+    """Builds a Table with one row for each object.
+
+    `included` has the value of each row's `object` field. Without `head`, the column definitions are omitted
+    (in a watch, only the first event has them).
+    """
     rows: list[Object] = []
-    for obj, inside in zip(objects, included, strict=True):
+    for obj, row_object in zip(objects, included, strict=True):
         row: Object = {"cells": [_cell(column, obj) for column in columns]}
         if conditions := row_conditions(obj):
             row["conditions"] = conditions
-        rows.append({**row, "object": inside})
+        rows.append({**row, "object": row_object})
     return {
         "kind": "Table",
         "apiVersion": "meta.k8s.io/v1",
@@ -47,7 +50,7 @@ def table(
 
 
 def _cell(column: Column, obj: Object) -> Any:
-    # A column is only a view: an object that does not look as expected must not fail the list it is in.
+    # A column is only a view, so an object of unexpected shape must not fail the whole list.
     try:
         return column.value(obj)
     except (KeyError, TypeError, ValueError, AttributeError, IndexError):

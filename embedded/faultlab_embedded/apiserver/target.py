@@ -20,7 +20,7 @@ _OPTIONS = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOpti
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """A parsed path. `rest` is what follows the subresource (a proxy's path, with its leading slash)."""
+    """A parsed request path. `rest` follows the subresource: a proxy's path, with its leading slash."""
 
     resource: Resource
     version: str
@@ -31,7 +31,7 @@ class Target:
 
 
 def parse_target(catalog: Catalog, group: str, version: str, tail: str) -> Target:
-    """The target of `/api/v1/TAIL` or `/apis/GROUP/VERSION/TAIL`; NotFound where nothing is served there."""
+    """Parses `/api/v1/TAIL` or `/apis/GROUP/VERSION/TAIL`. Raises NotFound if nothing is served there."""
     parts = tail.split("/")
     namespace = None
     if parts[0] == "namespaces" and len(parts) > 2 and parts[2] not in ("status", "finalize", ""):
@@ -48,12 +48,15 @@ def parse_target(catalog: Catalog, group: str, version: str, tail: str) -> Targe
 
 
 def flag(query: Mapping[str, str], name: str) -> bool:
-    """A boolean parameter; Kubernetes takes everything but `false` and `0` as true."""
+    """Parses a boolean query parameter. As in Kubernetes, any value but `false` and `0` is true."""
     return query.get(name, "false").lower() not in ("false", "0")
 
 
 def integer(query: Mapping[str, str], name: str, *, least: int | None = None) -> int | None:
-    """A number, or None where it is not given; BadRequest where it is none or too small."""
+    """Parses an integer query parameter; None if absent.
+
+    Raises BadRequest if it is malformed or too small.
+    """
     text = query.get(name, "")
     if not text:
         return None
@@ -67,18 +70,18 @@ def integer(query: Mapping[str, str], name: str, *, least: int | None = None) ->
 
 
 def version_number(query: Mapping[str, str]) -> int | None:
-    """resourceVersion, or None where it is not given. Raises ValueError with kube-apiserver's words."""
+    """Parses resourceVersion; None if absent. Raises ValueError with kube-apiserver's message."""
     text = query.get("resourceVersion", "")
     if text and not re.fullmatch(r"[0-9]+", text):
-        shown = json.dumps(text)
+        quoted = json.dumps(text)
         raise ValueError(
-            f"resourceVersion: Invalid value: {shown}: strconv.ParseUint: parsing {shown}: invalid syntax"
+            f"resourceVersion: Invalid value: {quoted}: strconv.ParseUint: parsing {quoted}: invalid syntax"
         )
     return int(text) if text else None
 
 
 def selection_of(target: Target, query: Mapping[str, str]) -> Selection:
-    """Namespace and selectors of a list or watch."""
+    """Parses the namespace and selectors of a list or watch. Raises BadRequest for an unselectable field."""
     fields = query.get("fieldSelector") or None
     if target.name is not None:
         fields = f"metadata.name={target.name}"

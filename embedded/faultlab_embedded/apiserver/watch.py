@@ -1,4 +1,4 @@
-"""Watch: a stream of events, one JSON document a line."""
+"""Watch requests: a stream of events, with one JSON document per line."""
 
 from __future__ import annotations
 
@@ -21,8 +21,7 @@ Encode = Callable[[Record], bytes]
 
 
 class WatchStream:
-    """One client's watch. It buffers nothing of its own: it reads the log from its current position (see
-    `store.log`)."""
+    """One client's watch. It buffers nothing, but reads the log from its position (see `store.log`)."""
 
     def __init__(
         self, registry: Registry, target: Target, request: web.Request, encode: Encode, bookmark_s: float
@@ -44,8 +43,10 @@ class WatchStream:
         self._waiting: asyncio.Timeout | None = None
 
     async def run(self, timeout_s: float) -> web.StreamResponse:
-        """Serve until the time is over, the client goes, or it falls too far behind (410 as the last
-        event)."""
+        """Streams events until the timeout, or until the client disconnects or falls too far behind.
+
+        A client that falls behind gets a 410 error as its last event.
+        """
         response = web.StreamResponse()
         response.content_type = JSON
         response.headers["Cache-Control"] = "no-cache, private"
@@ -65,7 +66,7 @@ class WatchStream:
                 await self._send(response, initial)
             await self._follow(response, watcher, timeout_s)
         except (ConnectionError, TimeoutError):
-            pass  # the client is gone, or takes nothing
+            pass  # the client has disconnected, or stopped reading
         finally:
             watcher.close()
         return response
@@ -75,7 +76,7 @@ class WatchStream:
         return self._target.resource.stored_as or self._target.resource.key
 
     def _initial(self) -> list[bytes] | None:
-        """Produces the initial events: the present state, where the client does not say what it has seen."""
+        """Returns the events that replay the current state, or None if the watch resumes from a version."""
         if self._since and not self._initial_events:
             return None
         if self._initial_events is False:
@@ -87,7 +88,7 @@ class WatchStream:
         return events
 
     def stop(self) -> None:
-        """End the stream as a timeout would, at once where it only waits: the server is going."""
+        """Ends the stream for a server shutdown, as a timeout would. An idle stream ends immediately."""
         self._stopped = True
         if self._waiting is not None:
             self._waiting.reschedule(asyncio.get_running_loop().time())
@@ -140,7 +141,7 @@ class WatchStream:
 
 
 def _initial_events(request: web.Request) -> bool | None:
-    """sendInitialEvents, and the rules that go with it (KEP-3157)."""
+    """Parses sendInitialEvents; None if absent. Raises Invalid if it breaks the rules of KEP-3157."""
     query = request.query
     if "sendInitialEvents" not in query:
         if "resourceVersionMatch" in query:

@@ -19,14 +19,17 @@ _DESCRIBED = {
 
 
 class AccountsReconciler:
-    """Keys are ("", namespace)."""
+    """Maintains the default ServiceAccount and root CA ConfigMap of each namespace.
+
+    Keys are ("", namespace).
+    """
 
     def __init__(self, registry: Registry, ca_pem: bytes) -> None:
         self._registry = registry
         self._ca = ca_pem.decode()
 
     def sources(self) -> list[Source]:
-        """Namespaces, and the two objects when they are deleted or changed."""
+        """Returns the watches on namespaces and on the two default objects."""
         return [
             Source("namespaces", own_key),
             Source("serviceaccounts", _namespace_if("default")),
@@ -34,7 +37,7 @@ class AccountsReconciler:
         ]
 
     def reconcile(self, _namespace: str, name: str) -> None:
-        """Creates what is missing and mends the certificate."""
+        """Creates the namespace's missing default objects, and restores a changed CA certificate."""
         found = self._registry.find("namespaces", None, name)
         if found is None or "deletionTimestamp" in found.decode()["metadata"]:
             return
@@ -45,14 +48,16 @@ class AccountsReconciler:
         data = {"ca.crt": self._ca}
         root = self._registry.find("configmaps", name, ROOT_CA)
         if root is None:
-            made: dict[str, Any] = {"apiVersion": "v1", "kind": "ConfigMap", "data": data}
-            made["metadata"] = {"name": ROOT_CA, "namespace": name, "annotations": _DESCRIBED}
-            self._registry.create("configmaps", made)
+            config_map: dict[str, Any] = {"apiVersion": "v1", "kind": "ConfigMap", "data": data}
+            config_map["metadata"] = {"name": ROOT_CA, "namespace": name, "annotations": _DESCRIBED}
+            self._registry.create("configmaps", config_map)
         elif root.decode().get("data") != data:
             self._registry.patch("configmaps", name, ROOT_CA, {"data": data})
 
 
 def _namespace_if(name: str) -> Any:
+    """Returns a key function that enqueues an object's namespace if the object has this name."""
+
     def keys(_event: str, obj: Object) -> list[Key]:
         return [("", obj["metadata"]["namespace"])] if obj["metadata"]["name"] == name else []
 

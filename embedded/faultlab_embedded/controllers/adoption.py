@@ -1,8 +1,8 @@
-"""Adoption and release of objects: a controller adopts unowned objects that match its selector, and releases
-those that no longer match.
+"""Adoption and release of objects by their controllers.
 
-So what `kubectl delete --cascade=orphan` left behind is found again by a successor of the same name, and a
-pod whose label is removed is left running for inspection.
+A controller adopts unowned objects that match its selector, and releases those that no longer match. So a
+successor of the same name finds what `kubectl delete --cascade=orphan` left behind, and a pod whose label is
+removed keeps running for inspection.
 """
 
 from __future__ import annotations
@@ -20,21 +20,22 @@ Object = Mapping[str, Any]
 def settle(
     registry: Registry, resource: str, owner: Object, fits: Callable[[str], bool] = lambda _: True
 ) -> None:
-    """Makes the owner references of all `resource` in the owner's namespace agree with its selector.
+    """Adopts and releases the `resource` objects in the owner's namespace, according to its selector.
 
-    `fits` says of a name whether the owner could have made it. What is being deleted stays as it is.
+    `is_own_name` says whether the owner could have created an object of that name. Objects that are being
+    deleted are left unchanged.
     """
     matches, uid = match_labels(owner["spec"].get("selector")), owner["metadata"]["uid"]
-    for held in registry.list(resource, owner["metadata"]["namespace"]):
-        meta, controller = held["metadata"], controller_of(held)
+    for child in registry.list(resource, owner["metadata"]["namespace"]):
+        meta, controller = child["metadata"], controller_of(child)
         if "deletionTimestamp" in meta:
             continue
-        wanted = matches(meta.get("labels") or {}) and fits(meta["name"])
-        if controller is None and wanted:
-            _refer(registry, resource, held, [*(meta.get("ownerReferences") or ()), owner_reference(owner)])
-        elif controller is not None and controller["uid"] == uid and not wanted:
+        belongs = matches(meta.get("labels") or {}) and fits(meta["name"])
+        if controller is None and belongs:
+            _refer(registry, resource, child, [*(meta.get("ownerReferences") or ()), owner_reference(owner)])
+        elif controller is not None and controller["uid"] == uid and not belongs:
             others = [ref for ref in meta["ownerReferences"] if ref["uid"] != uid]
-            _refer(registry, resource, held, others)
+            _refer(registry, resource, child, others)
 
 
 def _refer(registry: Registry, resource: str, held: Object, references: list[Any]) -> None:
@@ -44,20 +45,21 @@ def _refer(registry: Registry, resource: str, held: Object, references: list[Any
 
 
 def claim_keys(registry: Registry, resource: str, kind: str) -> Callable[[str, Object], Iterable[Key]]:
-    """The controller of that kind that owns the object, or those of `resource` that may take what nobody
-    has."""
-    owner = controller_key(kind)
+    """Returns a key function that maps an object to its controller of that `kind`.
+
+    An object without a controller maps to every object of `resource` whose selector could adopt it.
+    """
+    map_to_owner = controller_key(kind)
 
     def keys(event: str, obj: Object) -> Iterable[Key]:
         if controller_of(obj) is not None or event == "DELETED":
-            return owner(event, obj)
+            return map_to_owner(event, obj)
         labels = obj["metadata"].get("labels") or {}
         candidates = registry.list(resource, obj["metadata"]["namespace"])
-        return [
-            key
-            for candidate in candidates
-            if match_labels(candidate["spec"].get("selector"))(labels)
-            for key in own_key(event, candidate)
-        ]
+        adopters: list[Key] = []
+        for candidate in candidates:
+            if match_labels(candidate["spec"].get("selector"))(labels):
+                adopters += own_key(event, candidate)
+        return adopters
 
     return keys

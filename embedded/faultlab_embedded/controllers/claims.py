@@ -1,7 +1,7 @@
-"""Retention of a StatefulSet's claims: `persistentVolumeClaimRetentionPolicy`, by way of owner references.
+"""Implements a StatefulSet's `persistentVolumeClaimRetentionPolicy` with owner references.
 
-A claim that is to go with the set is owned by the set; one that is to go with a pod that is scaled away is
-owned by that pod. Garbage collection does the rest.
+A claim that should be deleted with the set is owned by the set. A claim that should be deleted on scale-down
+is owned by its pod. Garbage collection does the rest.
 """
 
 from __future__ import annotations
@@ -17,10 +17,13 @@ RESOURCE = "persistentvolumeclaims"
 
 
 def claim_names(stateful_set: Object, number: int) -> dict[str, str]:
-    """Volume name -> claim name of one pod."""
+    """Returns the claim name for each volume name of the pod with this ordinal."""
     name = stateful_set["metadata"]["name"]
     templates = stateful_set["spec"].get("volumeClaimTemplates") or ()
-    return {t["metadata"]["name"]: f"{t['metadata']['name']}-{name}-{number}" for t in templates}
+    return {
+        template["metadata"]["name"]: f"{template['metadata']['name']}-{name}-{number}"
+        for template in templates
+    }
 
 
 def wanted_owner(stateful_set: Object, pod: Object, *, scaled_away: bool) -> Object | None:
@@ -34,17 +37,17 @@ def wanted_owner(stateful_set: Object, pod: Object, *, scaled_away: bool) -> Obj
 def settle_owner(
     registry: Registry, stateful_set: Object, number: int, pod: Object, scaled_away: bool
 ) -> None:
-    """Gives the claims of one pod the owner that the policy wants, and takes away the other."""
+    """Gives one pod's claims the owner that the retention policy requires, and removes the other owner."""
     owner = wanted_owner(stateful_set, pod, scaled_away=scaled_away)
-    ours = {stateful_set["metadata"]["uid"], pod["metadata"]["uid"]}
+    managed_uids = {stateful_set["metadata"]["uid"], pod["metadata"]["uid"]}
     namespace = stateful_set["metadata"]["namespace"]
     for name in claim_names(stateful_set, number).values():
         found = registry.find(RESOURCE, namespace, name)
         if found is None:
             continue
         references = found.decode()["metadata"].get("ownerReferences") or []
-        wanted = [reference for reference in references if reference["uid"] not in ours]
+        desired = [reference for reference in references if reference["uid"] not in managed_uids]
         if owner is not None:
-            wanted.append(owner_reference(owner))
-        if wanted != references:
-            registry.patch(RESOURCE, namespace, name, {"metadata": {"ownerReferences": wanted or None}})
+            desired.append(owner_reference(owner))
+        if desired != references:
+            registry.patch(RESOURCE, namespace, name, {"metadata": {"ownerReferences": desired or None}})

@@ -37,7 +37,7 @@ class _State(NamedTuple):
 
 
 def absolute(value: int | str | None, total: int, default: str, *, up: bool) -> int:
-    """A number or a percentage of `total`, rounded up or down."""
+    """Resolves an integer or a percentage of `total` to a number, rounding up or down as `up` says."""
     text = str(default if value is None else value)
     if not text.endswith("%"):
         return int(text)
@@ -46,14 +46,16 @@ def absolute(value: int | str | None, total: int, default: str, *, up: bool) -> 
 
 
 class DeploymentReconciler:
-    """RollingUpdate within maxSurge and maxUnavailable, or Recreate."""
+    """Rolls out Deployments, by RollingUpdate within maxSurge and maxUnavailable, or by Recreate."""
 
     def __init__(self, registry: Registry, recorder: Recorder) -> None:
         self._registry = registry
         self._recorder = recorder
 
     def sources(self) -> list[Source]:
-        """Deployments, their ReplicaSets, and the pods of those (Recreate waits for the last one to go)."""
+        """Returns the watches on Deployments, ReplicaSets and pods (Recreate waits until the last pod is
+        gone).
+        """
         return [
             Source(RESOURCE, own_key),
             Source(REPLICA_SETS, adoption.claim_keys(self._registry, RESOURCE, "Deployment")),
@@ -70,7 +72,10 @@ class DeploymentReconciler:
         return [(namespace, deployment["name"])] if deployment else []
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """Reconciles one object; returns the seconds until its rollout counts as stuck."""
+        """Reconciles one Deployment.
+
+        Returns the seconds until its progress deadline, if it is rolling out.
+        """
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return None
@@ -79,36 +84,52 @@ class DeploymentReconciler:
             adoption.settle(self._registry, REPLICA_SETS, obj)
             digest = pods.template_hash(obj["spec"]["template"])
             sets = self._sets(obj)
-            new = next((s for s in sets if s["metadata"]["labels"].get(HASH_LABEL) == digest), None)
+            new = next(
+                (
+                    replica_set
+                    for replica_set in sets
+                    if replica_set["metadata"]["labels"].get(HASH_LABEL) == digest
+                ),
+                None,
+            )
             if new is None and not obj["spec"].get("paused"):
                 new = self._create_set(obj, digest, sets)
             min_ready_s = obj["spec"].get("minReadySeconds") or None
             if new is not None and new["spec"].get("minReadySeconds") != min_ready_s:
                 change = {"spec": {"minReadySeconds": min_ready_s}}
                 self._registry.patch(REPLICA_SETS, namespace, new["metadata"]["name"], change)
-            self._scale(obj, new, [s for s in sets if new is None or not _same(s, new)])
+            self._scale(
+                obj, new, [replica_set for replica_set in sets if new is None or not _same(replica_set, new)]
+            )
             self._prune(obj, new)
         return self._write_status(namespace, name)
 
     def _sets(self, obj: Object) -> list[dict[str, Any]]:
         uid = obj["metadata"]["uid"]
-        held = self._registry.list(REPLICA_SETS, obj["metadata"]["namespace"])
-        return [s for s in held if (controller_of(s) or {}).get("uid") == uid]
+        replica_sets = self._registry.list(REPLICA_SETS, obj["metadata"]["namespace"])
+        return [
+            replica_set
+            for replica_set in replica_sets
+            if (controller_of(replica_set) or {}).get("uid") == uid
+        ]
 
     def _create_set(self, obj: Object, digest: str, sets: Sequence[Object]) -> dict[str, Any]:
         meta, spec = obj["metadata"], obj["spec"]
-        revision = str(1 + max((_revision(s) for s in sets), default=0))
+        revision = str(1 + max((_revision(replica_set) for replica_set in sets), default=0))
         template = {**spec["template"]}
         template_meta = template.get("metadata") or {}
         labels = {**(template_meta.get("labels") or {}), HASH_LABEL: digest}
         template["metadata"] = {**template_meta, "labels": labels}
         selector = spec.get("selector") or {}
         match = {**(selector.get("matchLabels") or {}), HASH_LABEL: digest}
-        first = _first_replicas(obj, sets)
-        set_spec: dict[str, Any] = {"replicas": first, "selector": {**selector, "matchLabels": match}}
+        initial_replicas = _first_replicas(obj, sets)
+        set_spec: dict[str, Any] = {
+            "replicas": initial_replicas,
+            "selector": {**selector, "matchLabels": match},
+        }
         if seconds := spec.get("minReadySeconds"):
             set_spec["minReadySeconds"] = seconds
-        made = self._registry.create(
+        created = self._registry.create(
             REPLICA_SETS,
             {
                 "apiVersion": "apps/v1",
@@ -123,25 +144,25 @@ class DeploymentReconciler:
                 "spec": {**set_spec, "template": template},
             },
         )
-        if first:
-            self._record_scaled(obj, made["metadata"]["name"], 0, first)
+        if initial_replicas:
+            self._record_scaled(obj, created["metadata"]["name"], 0, initial_replicas)
         change = {"metadata": {"annotations": {REVISION: revision}}}
         self._registry.patch(RESOURCE, meta["namespace"], meta["name"], change)
-        return made
+        return created
 
     # Scaling
 
     def _scale(self, obj: Object, new: Object | None, old: Sequence[Object]) -> None:
-        wanted = _replicas(obj)
+        desired = _replicas(obj)
         strategy = obj["spec"].get("strategy") or {}
         if new is None or obj["spec"].get("paused"):
             active = new or max(old, key=_revision, default=None)
             if active is not None:
-                self._set_replicas(obj, active, wanted)
+                self._set_replicas(obj, active, desired)
         elif strategy.get("type") == "Recreate":
-            self._recreate(obj, new, old, wanted)
+            self._recreate(obj, new, old, desired)
         else:
-            self._roll(obj, new, old, wanted, strategy.get("rollingUpdate") or {})
+            self._roll(obj, new, old, desired, strategy.get("rollingUpdate") or {})
 
     def _recreate(self, obj: Object, new: Object, old: Sequence[Object], wanted: int) -> None:
         for outdated in old:
@@ -162,17 +183,17 @@ class DeploymentReconciler:
         else:
             room = wanted + surge - old_total - _replicas(new)
             self._set_replicas(obj, new, min(wanted, _replicas(new) + max(0, room)))
-        # As in Kubernetes, old pods that are unavailable go first, but only as many as new ones make up for:
-        # they may yet recover.
+        # As in Kubernetes, unavailable old pods are removed first, but only as many as new pods make up for,
+        # since they may still recover.
         removable = old_total + _available(new) - (wanted - unavailable)
         spare = sum(map(_available, (new, *old))) - (wanted - unavailable)
         for outdated in sorted(old, key=_revision):
-            held, healthy = _replicas(outdated), _available(outdated)
-            useless = max(0, min(held - healthy, removable))
-            useful = max(0, min(healthy, spare))
-            removable -= useless + useful
-            spare -= useful
-            self._set_replicas(obj, outdated, held - useless - useful)
+            replicas, healthy = _replicas(outdated), _available(outdated)
+            unavailable_removed = max(0, min(replicas - healthy, removable))
+            available_removed = max(0, min(healthy, spare))
+            removable -= unavailable_removed + available_removed
+            spare -= available_removed
+            self._set_replicas(obj, outdated, replicas - unavailable_removed - available_removed)
 
     def _set_replicas(self, obj: Object, replica_set: Object, count: int) -> None:
         before = _replicas(replica_set)
@@ -184,15 +205,20 @@ class DeploymentReconciler:
         self._record_scaled(obj, meta["name"], before, count)
 
     def _record_scaled(self, obj: Object, replica_set: str, before: int, count: int) -> None:
-        way = "up" if count > before else "down"
-        text = f"Scaled {way} replica set {replica_set} from {before} to {count}"
+        direction = "up" if count > before else "down"
+        text = f"Scaled {direction} replica set {replica_set} from {before} to {count}"
         self._recorder.normal(obj, "ScalingReplicaSet", text)
 
     def _prune(self, obj: Object, new: Object | None) -> None:
+        """Deletes the oldest empty ReplicaSets beyond `revisionHistoryLimit`."""
         limit = obj["spec"].get("revisionHistoryLimit")
         limit = _DEFAULT_HISTORY if limit is None else int(limit)
-        old = [s for s in self._sets(obj) if new is None or not _same(s, new)]
-        idle = [s for s in old if not _replicas(s) and not (s.get("status") or {}).get("replicas")]
+        old = [replica_set for replica_set in self._sets(obj) if new is None or not _same(replica_set, new)]
+        idle = [
+            replica_set
+            for replica_set in old
+            if not _replicas(replica_set) and not (replica_set.get("status") or {}).get("replicas")
+        ]
         for replica_set in sorted(idle, key=_revision)[: max(0, len(idle) - limit)]:
             meta = replica_set["metadata"]
             self._registry.delete(REPLICA_SETS, meta["namespace"], meta["name"])
@@ -206,14 +232,15 @@ class DeploymentReconciler:
         obj = found.decode()
         sets = self._sets(obj)
         digest = pods.template_hash(obj["spec"]["template"])
-        new = [s for s in sets if s["metadata"]["labels"].get(HASH_LABEL) == digest]
-        counts = {
-            key: sum(int((s.get("status") or {}).get(key) or 0) for s in sets)
-            for key in ("replicas", "readyReplicas", "availableReplicas")
-        }
-        counts["updatedReplicas"] = sum(int((s.get("status") or {}).get("replicas") or 0) for s in new)
-        every = sum(_replicas(s) for s in sets)
-        counts["unavailableReplicas"] = max(0, every - counts["availableReplicas"])
+        new = [
+            replica_set for replica_set in sets if replica_set["metadata"]["labels"].get(HASH_LABEL) == digest
+        ]
+        counts: dict[str, int] = {}
+        for field in ("replicas", "readyReplicas", "availableReplicas"):
+            counts[field] = _sum_status_field(sets, field)
+        counts["updatedReplicas"] = _sum_status_field(new, "replicas")
+        desired_total = sum(_replicas(replica_set) for replica_set in sets)
+        counts["unavailableReplicas"] = max(0, desired_total - counts["availableReplicas"])
         status: dict[str, Any] = {key: value for key, value in counts.items() if value}
         status["observedGeneration"] = obj["metadata"].get("generation", 1)
         status["conditions"] = _conditions(obj, counts, new)
@@ -221,8 +248,12 @@ class DeploymentReconciler:
         return _progress_left_s(obj, status["conditions"][-1])
 
 
+def _sum_status_field(sets: Sequence[Object], field: str) -> int:
+    return sum(int((replica_set.get("status") or {}).get(field) or 0) for replica_set in sets)
+
+
 def _progress_left_s(obj: Object, progressing: Object) -> float | None:
-    """Seconds until a rollout that is under way has made no progress for progressDeadlineSeconds."""
+    """Returns the seconds until a rollout's progress deadline, or None if no rollout is under way."""
     if progressing.get("reason") != "ReplicaSetUpdated":
         return None
     idle = datetime.now(UTC) - datetime.fromisoformat(progressing["lastUpdateTime"])
@@ -230,7 +261,7 @@ def _progress_left_s(obj: Object, progressing: Object) -> float | None:
 
 
 def _has_progressed(before: Object, counts: Mapping[str, int]) -> bool:
-    """Whether there are more new, ready or available pods than before, or fewer old ones."""
+    """Returns whether there are more new, ready or available pods than before, or fewer old ones."""
     old_pods = counts["replicas"] - counts["updatedReplicas"]
     growing = ("updatedReplicas", "readyReplicas", "availableReplicas")
     more = any(counts[key] > before.get(key, 0) for key in growing)
@@ -240,21 +271,23 @@ def _has_progressed(before: Object, counts: Mapping[str, int]) -> bool:
 def _conditions(obj: Object, counts: Mapping[str, int], new: Sequence[Object]) -> list[dict[str, Any]]:
     """Returns the conditions Available and Progressing. `new` has the template's ReplicaSet, if any."""
     status = obj.get("status") or {}
-    before = {each["type"]: each for each in status.get("conditions") or ()}
+    before = {condition["type"]: condition for condition in status.get("conditions") or ()}
     last = before.get("Progressing", {})
-    what = f'ReplicaSet "{new[0]["metadata"]["name"]}"' if new else f'Deployment "{obj["metadata"]["name"]}"'
-    same_rollout = last.get("message", "").startswith(what)
-    moved = not same_rollout or _has_progressed(status, counts)
+    subject = (
+        f'ReplicaSet "{new[0]["metadata"]["name"]}"' if new else f'Deployment "{obj["metadata"]["name"]}"'
+    )
+    same_rollout = last.get("message", "").startswith(subject)
+    has_progressed = not same_rollout or _has_progressed(status, counts)
     if obj["spec"].get("paused"):
         progress = _State("Unknown", "DeploymentPaused", "Deployment is paused")
     elif _is_rolled_out(obj, counts, last if same_rollout else {}):
-        progress = _State("True", "NewReplicaSetAvailable", f"{what} has successfully progressed.")
-    elif not moved and _is_overdue(obj, last):
-        progress = _State("False", "ProgressDeadlineExceeded", f"{what} has timed out progressing.")
+        progress = _State("True", "NewReplicaSetAvailable", f"{subject} has successfully progressed.")
+    elif not has_progressed and _is_overdue(obj, last):
+        progress = _State("False", "ProgressDeadlineExceeded", f"{subject} has timed out progressing.")
     else:
-        progress = _State("True", "ReplicaSetUpdated", f"{what} is progressing.")
+        progress = _State("True", "ReplicaSetUpdated", f"{subject} is progressing.")
     # The deadline counts from lastUpdateTime, so each step of a rollout renews that.
-    renew = moved and progress.reason == "ReplicaSetUpdated"
+    renew = has_progressed and progress.reason == "ReplicaSetUpdated"
     return [
         _condition("Available", _availability(obj, counts), before.get("Available", {})),
         _condition("Progressing", progress, last, renew=renew),
@@ -262,16 +295,16 @@ def _conditions(obj: Object, counts: Mapping[str, int], new: Sequence[Object]) -
 
 
 def _availability(obj: Object, counts: Mapping[str, int]) -> _State:
-    wanted = _replicas(obj)
+    desired = _replicas(obj)
     rolling = (obj["spec"].get("strategy") or {}).get("rollingUpdate") or {}
-    may_miss = absolute(rolling.get("maxUnavailable"), wanted, "25%", up=False)
-    if counts["availableReplicas"] >= wanted - may_miss:
+    max_unavailable = absolute(rolling.get("maxUnavailable"), desired, "25%", up=False)
+    if counts["availableReplicas"] >= desired - max_unavailable:
         return _State("True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
     return _State("False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.")
 
 
 def _is_rolled_out(obj: Object, counts: Mapping[str, int], progressing: Object) -> bool:
-    """`progressing` is the last condition of this rollout; empty if the rollout is new."""
+    """Returns whether the rollout is complete. `progressing` is its last condition; empty if it is new."""
     if counts["updatedReplicas"] != counts["replicas"]:
         return False
     # A rollout that has ended does not begin again because one of its pods fails.
@@ -300,7 +333,7 @@ def _condition(kind: str, state: _State, old: Object, *, renew: bool = False) ->
 
 
 def _surge(obj: Object) -> int:
-    """Pods that a rolling update may have beyond the wanted ones."""
+    """Returns how many pods a rolling update may run beyond the desired replicas (maxSurge)."""
     strategy = obj["spec"].get("strategy") or {}
     if strategy.get("type") == "Recreate":
         return 0
@@ -310,25 +343,28 @@ def _surge(obj: Object) -> int:
 
 def _sizes(obj: Object) -> dict[str, str]:
     """Returns the ReplicaSet annotations that Kubernetes uses for proportional scaling."""
-    wanted = _replicas(obj)
-    return {_DESIRED: str(wanted), _MOST: str(wanted + _surge(obj))}
+    desired = _replicas(obj)
+    return {_DESIRED: str(desired), _MOST: str(desired + _surge(obj))}
 
 
 def _first_replicas(obj: Object, sets: Sequence[Object]) -> int:
     """Returns the initial size of a new ReplicaSet; Recreate waits for the old pods to go."""
-    wanted, held = _replicas(obj), sum(map(_replicas, sets))
+    desired, existing = _replicas(obj), sum(map(_replicas, sets))
     if (obj["spec"].get("strategy") or {}).get("type") == "Recreate" and sets:
         return 0
-    return max(0, min(wanted, wanted + _surge(obj) - held))
+    return max(0, min(desired, desired + _surge(obj) - existing))
 
 
 def _replicas(obj: Object) -> int:
-    wanted = obj["spec"].get("replicas")
-    return 1 if wanted is None else int(wanted)
+    desired = obj["spec"].get("replicas")
+    return 1 if desired is None else int(desired)
 
 
 def _available(replica_set: Object) -> int:
-    """Just after a set was scaled down, its status still counts pods that are about to go."""
+    """Returns a ReplicaSet's available replicas, capped at its desired replicas.
+
+    Just after a scale-down, the status still counts pods that are about to be deleted.
+    """
     return min(_replicas(replica_set), int((replica_set.get("status") or {}).get("availableReplicas") or 0))
 
 

@@ -1,4 +1,4 @@
-"""PodDisruptionBudgets: how many of the selected pods may be taken away now. Evictions read it."""
+"""The PodDisruptionBudget controller: computes how many of the selected pods may be evicted now."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class DisruptionReconciler:
         self._registry = registry
 
     def sources(self) -> list[Source]:
-        """Budgets, and pods (which wake all budgets of their namespace)."""
+        """Returns the watches on budgets and on pods, which enqueue all budgets of their namespace."""
         return [Source(RESOURCE, own_key), Source("pods", self._of_pod)]
 
     def _of_pod(self, _event: str, pod: Object) -> Iterable[Key]:
@@ -37,19 +37,19 @@ class DisruptionReconciler:
             yield (namespace, budget["metadata"]["name"])
 
     def reconcile(self, namespace: str, name: str) -> None:
-        """Reconciles one object."""
+        """Recomputes the status of one budget."""
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return
         obj = found.decode()
         selects = match_labels(obj["spec"].get("selector"))
-        chosen = [
+        selected = [
             pod
             for pod in self._registry.list("pods", namespace)
             if selects(pod["metadata"].get("labels") or {}) and not pods.is_finished(pod)
         ]
-        healthy = sum(pods.is_ready(pod) for pod in chosen)
-        expected, desired = self._pod_counts(obj, chosen)
+        healthy = sum(pods.is_ready(pod) for pod in selected)
+        expected, desired = self._pod_counts(obj, selected)
         allowed = max(0, healthy - desired) if expected else 0
         status = {
             "currentHealthy": healthy,
@@ -62,27 +62,31 @@ class DisruptionReconciler:
         pods.set_status(self._registry, RESOURCE, obj, status)
 
     def _pod_counts(self, obj: Object, chosen: list[dict[str, Any]]) -> tuple[int, int]:
-        """Pods that should be there, and healthy ones that have to remain."""
+        """Returns the budget's (expectedPods, desiredHealthy)."""
         spec = obj["spec"]
         if spec.get("maxUnavailable") is not None:
             expected = self._scale(chosen)
             return expected, max(0, expected - absolute(spec["maxUnavailable"], expected, "0", up=True))
         minimum = spec.get("minAvailable")
-        by_share = isinstance(minimum, str) and minimum.endswith("%")
-        expected = self._scale(chosen) if by_share else len(chosen)
+        is_percentage = isinstance(minimum, str) and minimum.endswith("%")
+        expected = self._scale(chosen) if is_percentage else len(chosen)
         return expected, absolute(minimum, expected, "1", up=True)
 
     def _scale(self, chosen: list[dict[str, Any]]) -> int:
-        """The replicas that the pods' controllers want; a pod without one counts as itself."""
-        replicas = {}
+        """Sums the desired replicas of the pods' controllers. A pod without a controller counts as one."""
+        replicas: dict[str, int] = {}
         for pod in chosen:
             workload = self._workload(pod)
-            wanted = None if workload is pod else workload["spec"].get("replicas")
-            replicas[workload["metadata"]["uid"]] = 1 if wanted is None else int(wanted)
+            desired = None if workload is pod else workload["spec"].get("replicas")
+            replicas[workload["metadata"]["uid"]] = 1 if desired is None else int(desired)
         return sum(replicas.values())
 
     def _workload(self, obj: Object) -> Object:
-        """The outermost controller that has a scale: during a rollout, a Deployment's sets add up to more."""
+        """Returns the outermost scalable controller of an object, or the object itself if it has none.
+
+        A pod's ReplicaSet would not do: during a rollout, a Deployment's sets add up to more than its
+        replicas.
+        """
         for _ in _SCALED:
             owner = controller_of(obj)
             if owner is None or owner["kind"] not in _SCALED:
@@ -97,12 +101,12 @@ class DisruptionReconciler:
 def _condition(obj: Object, allowed: bool) -> dict[str, Any]:
     status = "True" if allowed else "False"
     old: Object = next(iter((obj.get("status") or {}).get("conditions") or ()), {})
-    same = old.get("status") == status
+    is_unchanged = old.get("status") == status
     return {
         "type": "DisruptionAllowed",
         "status": status,
         "reason": "SufficientPods" if allowed else "InsufficientPods",
         "message": "",
         "observedGeneration": obj["metadata"].get("generation", 1),
-        "lastTransitionTime": old.get("lastTransitionTime", now()) if same else now(),
+        "lastTransitionTime": old.get("lastTransitionTime", now()) if is_unchanged else now(),
     }

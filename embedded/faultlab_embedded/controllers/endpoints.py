@@ -21,7 +21,7 @@ class EndpointsReconciler:
         self._registry = registry
 
     def sources(self) -> list[Source]:
-        """Services, their Endpoints, and pods (which wake all Services of their namespace)."""
+        """Returns the watches on Services, Endpoints and pods, which enqueue their Services."""
         return [
             Source("services", own_key),
             Source("endpoints", own_key),
@@ -37,36 +37,36 @@ class EndpointsReconciler:
                 yield (namespace, service["metadata"]["name"])
 
     def reconcile(self, namespace: str, name: str) -> None:
-        """Writes the Endpoints of one Service if they differ; removes what a deleted Service left."""
+        """Updates the Endpoints of one Service if they differ, or deletes them if the Service is gone."""
         service = self._registry.find("services", namespace, name)
         found = self._registry.find("endpoints", namespace, name)
         if service is None:
             if found is not None and _is_ours(found.decode()):
                 self._registry.delete("endpoints", namespace, name)
             return
-        wanted = service.decode()
-        if not wanted["spec"].get("selector"):
+        service_obj = service.decode()
+        if not service_obj["spec"].get("selector"):
             return
-        subsets = self._subsets(wanted)
+        subsets = self._subsets(service_obj)
         if found is None:
-            self._registry.create("endpoints", _endpoints(wanted, subsets))
+            self._registry.create("endpoints", _endpoints(service_obj, subsets))
         elif (found.decode().get("subsets") or []) != subsets:
             self._registry.patch("endpoints", namespace, name, {"subsets": subsets})
 
     def _subsets(self, service: Object) -> list[dict[str, Any]]:
         spec = service["spec"]
-        early = bool(spec.get("publishNotReadyAddresses"))
+        publish_not_ready = bool(spec.get("publishNotReadyAddresses"))
         selector = ",".join(f"{key}={value}" for key, value in sorted(spec["selector"].items()))
         subsets: dict[str, dict[str, Any]] = {}
         for pod in self._registry.list("pods", service["metadata"]["namespace"], labels=selector):
             address = (pod.get("status") or {}).get("podIP")
-            if not address or pods.is_finished(pod) or (pods.is_terminating(pod) and not early):
+            if not address or pods.is_finished(pod) or (pods.is_terminating(pod) and not publish_not_ready):
                 continue
-            ports = [found for port in spec.get("ports") or () if (found := service_port(port, pod))]
+            ports = [resolved for port in spec.get("ports") or () if (resolved := service_port(port, pod))]
             if spec.get("ports") and not ports:
                 continue
             subset = subsets.setdefault(json.dumps(ports), {"ports": ports} if ports else {})
-            kind = "addresses" if early or pods.is_ready(pod) else "notReadyAddresses"
+            kind = "addresses" if publish_not_ready or pods.is_ready(pod) else "notReadyAddresses"
             subset.setdefault(kind, []).append(_address(pod, address, service["metadata"]["name"]))
         return list(subsets.values())
 

@@ -25,17 +25,20 @@ async def sweep_events(registry: Registry) -> None:
 
 
 def sweep_once(registry: Registry, at: datetime) -> None:
-    """Deletes what is too old or too much."""
-    limit = (at - LIFETIME).strftime("%Y-%m-%dT%H:%M:%SZ")
+    """Deletes the Events that are older than LIFETIME at time `at`, and the oldest beyond MAX_EVENTS."""
+    cutoff = (at - LIFETIME).strftime("%Y-%m-%dT%H:%M:%SZ")
     events = sorted(registry.list("events"), key=_last_seen)
-    old = sum(_last_seen(event) < limit for event in events)
-    for event in events[: max(old, len(events) - MAX_EVENTS)]:
+    expired_count = sum(_last_seen(event) < cutoff for event in events)
+    for event in events[: max(expired_count, len(events) - MAX_EVENTS)]:
         with suppress(ApiError):
             registry.delete("events", event["metadata"]["namespace"], event["metadata"]["name"])
 
 
 def _last_seen(event: Object) -> str:
-    """A time that sorts as text; series and new-style events have it in other places."""
+    """Returns when an Event last occurred, as text that sorts by time.
+
+    Series and events.k8s.io Events keep that time in different fields.
+    """
     series = (event.get("series") or {}).get("lastObservedTime")
-    seen = series or event.get("lastTimestamp") or event.get("eventTime")
-    return str(seen or event["metadata"].get("creationTimestamp") or "")
+    timestamp = series or event.get("lastTimestamp") or event.get("eventTime")
+    return str(timestamp or event["metadata"].get("creationTimestamp") or "")

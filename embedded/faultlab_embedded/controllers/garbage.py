@@ -24,7 +24,7 @@ class _Node:
 
 
 class GarbageCollector:
-    """Keeps a graph of uids; its keys are ("", uid)."""
+    """Deletes or orphans dependents, using a graph of owner uids. Its keys are ("", uid)."""
 
     def __init__(self, registry: Registry) -> None:
         self._registry = registry
@@ -32,7 +32,7 @@ class GarbageCollector:
         self._dependents: dict[str, set[str]] = {}
 
     def sources(self) -> list[Source]:
-        """Everything."""
+        """Returns a watch on all resources."""
         return [Source("*", self._observe)]
 
     def reconcile(self, _namespace: str, uid: str) -> None:
@@ -53,14 +53,15 @@ class GarbageCollector:
             self._check_owners(node, obj)
 
     def _observe(self, event: str, obj: Object) -> Iterable[Key]:
+        """Updates the ownership graph with an event, and returns the keys to reconcile."""
         meta = obj["metadata"]
         uid = meta["uid"]
         old = self._nodes.pop(uid, None)
         for owner in old.owners if old else ():
             self._dependents.get(owner, set()).discard(uid)
         if event == "DELETED":
-            woken = [*self._dependents.pop(uid, ()), *(old.owners if old else ())]
-            return [("", other) for other in woken]
+            affected = [*self._dependents.pop(uid, ()), *(old.owners if old else ())]
+            return [("", other) for other in affected]
         owners = frozenset(reference["uid"] for reference in meta.get("ownerReferences") or ())
         try:
             resource = self._registry.catalog.of_kind(obj["apiVersion"], obj["kind"]).key
@@ -72,19 +73,25 @@ class GarbageCollector:
         return [("", uid)]
 
     def _check_owners(self, node: _Node, obj: Object) -> None:
+        """Deletes an object whose owners are all gone or waiting for it, and otherwise drops dangling
+        references.
+        """
         references = obj["metadata"]["ownerReferences"]
         present = [reference for reference in references if self._owner_state(node, reference) != "absent"]
         if not present:
             self._registry.delete(node.resource, node.namespace, node.name)
-        elif all(self._owner_state(node, r) == "waiting" and r.get("blockOwnerDeletion") for r in present):
-            own = "Foreground" if self._dependents.get(obj["metadata"]["uid"]) else "Background"
-            self._registry.delete(node.resource, node.namespace, node.name, propagation=own)
+        elif all(
+            self._owner_state(node, reference) == "waiting" and reference.get("blockOwnerDeletion")
+            for reference in present
+        ):
+            propagation = "Foreground" if self._dependents.get(obj["metadata"]["uid"]) else "Background"
+            self._registry.delete(node.resource, node.namespace, node.name, propagation=propagation)
         elif len(present) < len(references):
             change = {"metadata": {"ownerReferences": present}}
             self._registry.patch(node.resource, node.namespace, node.name, change)
 
     def _owner_state(self, node: _Node, reference: Object) -> str:
-        """`present`, `absent`, or `waiting` (being deleted in the foreground: for its dependents to go)."""
+        """Returns `present`, `absent`, or `waiting` (in foreground deletion, waiting for its dependents)."""
         try:
             kind = self._registry.catalog.of_kind(reference["apiVersion"], reference["kind"])
         except NotFound:
@@ -97,7 +104,7 @@ class GarbageCollector:
         return "waiting" if waits else "present"
 
     def _delete_dependents(self, uid: str) -> bool:
-        """Deletes what `uid` owns; whether something is left that blocks its own end."""
+        """Deletes the dependents of `uid`. Returns whether any remain that block the owner's deletion."""
         blocked = False
         for dependent in list(self._dependents.get(uid, ())):
             node = self._nodes[dependent]
@@ -106,11 +113,13 @@ class GarbageCollector:
                 continue
             meta = found.decode()["metadata"]
             if "deletionTimestamp" not in meta:
-                own = "Foreground" if self._dependents.get(dependent) else "Background"
-                self._registry.delete(node.resource, node.namespace, node.name, propagation=own)
+                propagation = "Foreground" if self._dependents.get(dependent) else "Background"
+                self._registry.delete(node.resource, node.namespace, node.name, propagation=propagation)
                 found = self._registry.find(node.resource, node.namespace, node.name)
             references = meta.get("ownerReferences") or ()
-            blocks = any(r["uid"] == uid and r.get("blockOwnerDeletion") for r in references)
+            blocks = any(
+                reference["uid"] == uid and reference.get("blockOwnerDeletion") for reference in references
+            )
             blocked = blocked or (found is not None and blocks)
         return blocked
 
@@ -126,9 +135,9 @@ class GarbageCollector:
             self._registry.patch(node.resource, node.namespace, node.name, change)
 
     def _drop_finalizer(self, node: _Node, finalizer: str) -> None:
-        def without(obj: dict[str, Any]) -> dict[str, Any]:
+        def remove_finalizer(obj: dict[str, Any]) -> dict[str, Any]:
             meta = obj["metadata"]
             meta["finalizers"] = [name for name in meta.get("finalizers") or () if name != finalizer]
             return obj
 
-        self._registry.modify(node.resource, node.namespace or None, node.name, without)
+        self._registry.modify(node.resource, node.namespace or None, node.name, remove_finalizer)

@@ -19,11 +19,11 @@ _FIRST_BACKOFF_S = 10.0
 _MAX_BACKOFF_S = 360.0
 _DEFAULT_BACKOFF_LIMIT = 6
 _OWN_NAME = "kubernetes.io/job-controller"
-"""A Job whose `managedBy` names another controller is left to that one."""
+"""This controller's name. A Job whose `managedBy` names another controller is ignored."""
 
 
 class _Ending(NamedTuple):
-    """How a Job ends."""
+    """The terminal condition of a Job."""
 
     kind: str
     """The condition: Complete or Failed."""
@@ -32,7 +32,9 @@ class _Ending(NamedTuple):
 
 
 class JobReconciler:
-    """Kubernetes keeps pods by a finalizer until they are counted; here a `Tally` remembers them."""
+    """Runs Jobs. Kubernetes keeps pods with a finalizer until they are counted; here a `JobTally` counts
+    them.
+    """
 
     def __init__(self, registry: Registry, recorder: Recorder) -> None:
         self._registry = registry
@@ -40,7 +42,7 @@ class JobReconciler:
         self._tallies: dict[Key, Tally] = {}
 
     def sources(self) -> list[Source]:
-        """Jobs and their pods."""
+        """Returns the watches on Jobs and their pods."""
         return [Source(RESOURCE, own_key), Source("pods", self._of_pod)]
 
     def _of_pod(self, event: str, pod: Object) -> list[Key]:
@@ -53,8 +55,10 @@ class JobReconciler:
         return [key]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """Reconciles one Job; returns the seconds until a deadline, a back-off or the time to live is
-        over."""
+        """Reconciles one Job.
+
+        Returns the seconds until its next deadline, back-off or time to live expires.
+        """
         tally = self._tallies.pop((namespace, name), None)
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
@@ -67,34 +71,40 @@ class JobReconciler:
         spec = obj["spec"]
         if spec.get("completionMode") == "Indexed" or spec.get("managedBy", _OWN_NAME) != _OWN_NAME:
             return None
-        held = pods.owned_pods(self._registry, obj)
+        owned = pods.owned_pods(self._registry, obj)
         if tally is None or tally.uid != found.uid:
-            tally = Tally.resumed(obj, held)
+            tally = Tally.resumed(obj, owned)
         self._tallies[namespace, name] = tally
-        tally.count(obj, held)
-        return self._advance(obj, held, tally)
+        tally.count(obj, owned)
+        return self._advance(obj, owned, tally)
 
     def _expire(self, obj: Object, finished_at: datetime) -> float | None:
+        """Deletes a finished Job whose time to live has expired.
+
+        Otherwise returns the seconds left, if any.
+        """
         ttl = obj["spec"].get("ttlSecondsAfterFinished")
         if ttl is None:
             return None
-        left = float(ttl) - (datetime.now(UTC) - finished_at).total_seconds()
-        if left > 0:
-            return left
+        remaining_s = float(ttl) - (datetime.now(UTC) - finished_at).total_seconds()
+        if remaining_s > 0:
+            return remaining_s
         self._registry.delete(RESOURCE, obj["metadata"]["namespace"], obj["metadata"]["name"])
         return None
 
     def _advance(self, obj: Object, held: Sequence[Object], tally: Tally) -> float | None:
-        """Deletes and creates pods, writes the status, and returns the seconds until a back-off or the
-        deadline is over."""
+        """Deletes and creates pods, and writes the status.
+
+        Returns the seconds until the back-off or the deadline expires, or None if there is neither.
+        """
         suspended = bool(obj["spec"].get("suspend"))
         # The deadline counts from the start time, which a suspended Job does not have.
         start_time = None if suspended else (obj.get("status") or {}).get("startTime") or now()
         active: list[Object] = [pod for pod in held if pods.is_active(pod)]
-        ending = _ending(obj, tally, active, start_time)
-        if ending and ending.kind == "Failed":
+        outcome = _ending(obj, tally, active, start_time)
+        if outcome and outcome.kind == "Failed":
             tally.failed += len(active)
-        allowed = 0 if ending or suspended else _parallelism(obj)
+        allowed = 0 if outcome or suspended else _parallelism(obj)
         active, surplus = active[:allowed], active[allowed:]
         for pod in surplus:
             self._delete(obj, pod, tally)
@@ -107,7 +117,7 @@ class JobReconciler:
             "ready": sum(map(pods.is_ready, active)),
             "terminating": terminating,
             "uncountedTerminatedPods": {},
-            **self._optional_status(obj, len(active), tally, start_time, ending),
+            **self._optional_status(obj, len(active), tally, start_time, outcome),
         }
         pods.set_status(self._registry, RESOURCE, obj, status)
         waits = (backoff_left, _deadline_left(obj, start_time))
@@ -133,13 +143,18 @@ class JobReconciler:
         return {key: value for key, value in fields.items() if value}
 
     def _conditions(self, obj: Object, ending: _Ending | None) -> list[Object]:
-        """The Job's conditions from now on; each change is also recorded as an Event."""
-        conditions = {each["type"]: each for each in (obj.get("status") or {}).get("conditions") or ()}
+        """Returns the Job's updated conditions, and records each change as an Event."""
+        conditions = {
+            condition["type"]: condition for condition in (obj.get("status") or {}).get("conditions") or ()
+        }
         suspended = bool(obj["spec"].get("suspend"))
         if ending:
             kind, reason, message = ending
-            decided = "SuccessCriteriaMet" if kind == "Complete" else "FailureTarget"
-            conditions |= {each: _condition(each, reason, message) for each in (decided, kind)}
+            interim_type = "SuccessCriteriaMet" if kind == "Complete" else "FailureTarget"
+            conditions |= {
+                condition_type: _condition(condition_type, reason, message)
+                for condition_type in (interim_type, kind)
+            }
             record = self._recorder.normal if kind == "Complete" else self._recorder.warning
             record(obj, "Completed" if kind == "Complete" else reason, message)
         elif suspended != (conditions.get("Suspended", {}).get("status") == "True"):
@@ -157,7 +172,7 @@ class JobReconciler:
             room = int(completions) - succeeded - active
         else:  # a work queue: once one has succeeded, no more are started
             room = parallelism - active if not succeeded else 0
-        made = []
+        created: list[dict[str, Any]] = []
         for _ in range(max(0, min(parallelism - active, room))):
             uid = obj["metadata"]["uid"]
             labels = {
@@ -168,9 +183,9 @@ class JobReconciler:
             }
             pod = pods.from_template(obj, spec["template"], labels)
             pod["metadata"]["generateName"] = f"{obj['metadata']['name']}-"
-            made.append(self._registry.create("pods", pod))
-            self._recorder.normal(obj, "SuccessfulCreate", f"Created pod: {made[-1]['metadata']['name']}")
-        return made
+            created.append(self._registry.create("pods", pod))
+            self._recorder.normal(obj, "SuccessfulCreate", f"Created pod: {created[-1]['metadata']['name']}")
+        return created
 
 
 def _parallelism(obj: Object) -> int:
@@ -182,20 +197,20 @@ def _count_terminating(held: Sequence[Object]) -> int:
 
 
 def _ending(obj: Object, tally: Tally, active: Sequence[Object], start_time: str | None) -> _Ending | None:
-    """Returns how the Job ends now; None if it goes on."""
+    """Returns the Job's terminal condition, or None if the Job continues."""
     spec = obj["spec"]
     limit = int(spec.get("backoffLimit", _DEFAULT_BACKOFF_LIMIT))
     completions = spec.get("completions")
     if tally.fatal:
         return _Ending("Failed", "PodFailurePolicy", tally.fatal)
-    # Under OnFailure a pod does not fail: its containers are started again, and those tries count.
+    # With OnFailure a pod does not fail. Its containers are restarted, and those restarts count.
     retried = spec["template"]["spec"].get("restartPolicy") == "OnFailure"
     if tally.failed > limit or (retried and sum(map(restarts, active)) >= max(1, limit)):
         return _Ending("Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit")
     if not active and tally.succeeded >= (1 if completions is None else int(completions)):
         return _Ending("Complete", "CompletionsReached", "Reached expected number of succeeded pods")
-    left = _deadline_left(obj, start_time)
-    if left is not None and left <= 0:
+    remaining_s = _deadline_left(obj, start_time)
+    if remaining_s is not None and remaining_s <= 0:
         return _Ending("Failed", "DeadlineExceeded", "Job was active longer than specified deadline")
     return None
 
@@ -217,6 +232,7 @@ def _finished_at(obj: Object) -> datetime | None:
 
 
 def _deadline_left(obj: Object, start_time: str | None) -> float | None:
+    """Returns the seconds until activeDeadlineSeconds expires, or None if no deadline is running."""
     deadline = obj["spec"].get("activeDeadlineSeconds")
     if deadline is None or start_time is None:
         return None
@@ -224,9 +240,12 @@ def _deadline_left(obj: Object, start_time: str | None) -> float | None:
 
 
 def _backoff_left(tally: Tally) -> float | None:
-    """Seconds until the next pod may be tried: 10 s after the first failure, doubling to 6 min."""
+    """Returns the seconds until the next pod may be created, or None if it may be created now.
+
+    The back-off is 10 s after the first failure, and doubles up to 6 minutes.
+    """
     if not tally.failures_in_a_row or tally.last_failure is None:
         return None
     wait = min(_MAX_BACKOFF_S, _FIRST_BACKOFF_S * 2 ** min(tally.failures_in_a_row - 1, 10))
-    left = wait - (datetime.now(UTC) - tally.last_failure).total_seconds()
-    return left if left > 0 else None
+    remaining_s = wait - (datetime.now(UTC) - tally.last_failure).total_seconds()
+    return remaining_s if remaining_s > 0 else None

@@ -1,4 +1,4 @@
-"""Counts how a Job's pods ended, by its podFailurePolicy. Pure."""
+"""Counts a Job's succeeded and failed pods according to its podFailurePolicy. No I/O."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Object = Mapping[str, Any]
 
 @dataclass(slots=True)
 class Tally:
-    """Counts each pod of one Job once, also if the pod is deleted afterwards."""
+    """Counts each pod of one Job once, even if the pod is deleted afterwards."""
 
     uid: str
     succeeded: int = 0
@@ -26,10 +26,11 @@ class Tally:
     _open: dict[str, Object] = field(default_factory=dict)
     """The pods that are not counted yet, by uid, as last seen."""
     _settled: set[str] = field(default_factory=set)
+    """The uids of the pods that are already counted, or must not be counted."""
 
     @classmethod
     def resumed(cls, job: Object, held: Iterable[Object]) -> Tally:
-        """For a Job that is new, or that ran before the world was started again."""
+        """Creates a Job's tally, restoring the counts from its status after a restart of the world."""
         tally, status = cls(job["metadata"]["uid"]), job.get("status") or {}
         tally.count(job, held)
         tally.succeeded = max(tally.succeeded, int(status.get("succeeded") or 0))
@@ -42,13 +43,16 @@ class Tally:
             self._open[pod["metadata"]["uid"]] = pod
 
     def dismiss(self, pod: Object) -> None:
-        """The controller itself takes the pod away, so its end is no failure."""
+        """Excludes a pod from further counting, for example because the controller itself deletes it."""
         self._open.pop(pod["metadata"]["uid"], None)
         self._settled.add(pod["metadata"]["uid"])
 
     def count(self, job: Object, held: Iterable[Object]) -> None:
-        """Counts the pods that have ended or vanished since the last call; `held` are those that exist."""
-        present = set()
+        """Counts the pods that have finished or vanished since the last call.
+
+        `owned` are those that exist.
+        """
+        present: set[str] = set()
         for pod in held:
             present.add(pod["metadata"]["uid"])
             self.saw(pod)
@@ -64,38 +68,41 @@ class Tally:
             self.dismiss(pod)
 
     def _count_failure(self, job: Object, pod: Object) -> None:
-        action, why = judge_failure(job["spec"].get("podFailurePolicy") or {}, pod)
+        action, message = judge_failure(job["spec"].get("podFailurePolicy") or {}, pod)
         if action == "FailJob":
-            self.fatal = self.fatal or why
+            self.fatal = self.fatal or message
         if action != "Ignore":
             self.failed += 1
         self.failures_in_a_row += 1
-        ends = [ended["finishedAt"] for _, ended in _terminations(pod) if ended.get("finishedAt")]
-        if ends:
-            self.last_failure = datetime.fromisoformat(max(ends))
+        finish_times = [
+            terminated["finishedAt"] for _, terminated in _terminations(pod) if terminated.get("finishedAt")
+        ]
+        if finish_times:
+            self.last_failure = datetime.fromisoformat(max(finish_times))
 
 
 def waits_for_termination(job: Object) -> bool:
-    """Whether a pod that is being deleted is replaced, and counted, only once it has ended."""
+    """Returns whether a pod that is being deleted is replaced and counted only after it has terminated."""
     return job["spec"].get("podReplacementPolicy") == "Failed" or "podFailurePolicy" in job["spec"]
 
 
 def judge_failure(policy: Object, pod: Object) -> tuple[str, str]:
-    """The action of the first rule that matches a failed pod, and what matched; `Count` if none does."""
+    """Returns (action, message) of the first rule that matches a failed pod, else ("Count", "")."""
     for index, rule in enumerate(policy.get("rules") or ()):
-        if what := _exit_code_match(rule.get("onExitCodes"), pod) or _condition_match(rule, pod):
-            return rule["action"], f"{what} matching {rule['action']} rule at index {index}"
+        if match := _exit_code_match(rule.get("onExitCodes"), pod) or _condition_match(rule, pod):
+            return rule["action"], f"{match} matching {rule['action']} rule at index {index}"
     return "Count", ""
 
 
 def restarts(pod: Object) -> int:
-    """How often the pod's containers were started again."""
+    """Returns the total restart count of the pod's containers."""
     return sum(status.get("restartCount", 0) for status in _statuses(pod))
 
 
 def _exit_code_match(wanted: Object | None, pod: Object) -> str:
-    for name, ended in _terminations(pod):
-        code = ended.get("exitCode")
+    """Describes the container that matches a rule's onExitCodes, or returns "" if none does."""
+    for name, terminated in _terminations(pod):
+        code = terminated.get("exitCode")
         if not wanted or not code or wanted.get("containerName") not in (None, name):
             continue
         if (code in (wanted.get("values") or ())) == (wanted.get("operator") == "In"):
@@ -104,9 +111,13 @@ def _exit_code_match(wanted: Object | None, pod: Object) -> str:
 
 
 def _condition_match(rule: Object, pod: Object) -> str:
-    held = {(each["type"], each["status"]) for each in (pod.get("status") or {}).get("conditions") or ()}
+    """Describes the pod condition that matches a rule's onPodConditions, or returns "" if none does."""
+    conditions = {
+        (condition["type"], condition["status"])
+        for condition in (pod.get("status") or {}).get("conditions") or ()
+    }
     for pattern in rule.get("onPodConditions") or ():
-        if (pattern.get("type"), pattern.get("status")) in held:
+        if (pattern.get("type"), pattern.get("status")) in conditions:
             return f"Pod {_full_name(pod)} has condition {pattern['type']}"
     return ""
 
@@ -117,7 +128,7 @@ def _statuses(pod: Object) -> list[Object]:
 
 
 def _terminations(pod: Object) -> list[tuple[str, Object]]:
-    """The containers that have ended, by name."""
+    """Returns the (name, terminated state) of each terminated container."""
     states = [(status["name"], status.get("state") or {}) for status in _statuses(pod)]
     return [(name, state["terminated"]) for name, state in states if "terminated" in state]
 

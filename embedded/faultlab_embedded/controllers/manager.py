@@ -28,7 +28,7 @@ log = logging.getLogger(__name__)
 
 
 class ControllerManager:
-    """`start` and `stop` once each."""
+    """Runs every controller as a task. Call `start` and `stop` once each."""
 
     def __init__(self, registry: Registry, ca_pem: bytes) -> None:
         self._registry = registry
@@ -36,7 +36,7 @@ class ControllerManager:
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self) -> None:
-        """Begins; returns at once."""
+        """Starts the controllers in the background."""
         registry = self._registry
         reconcilers: dict[str, Any] = {
             "endpoints": EndpointsReconciler(registry),
@@ -65,7 +65,7 @@ class ControllerManager:
         self._tasks.append(task)
 
     async def stop(self) -> None:
-        """Ends all of them."""
+        """Cancels the controllers and waits for them to exit."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)

@@ -1,4 +1,4 @@
-"""Questions about pods that several controllers ask. Pure but for `owned_pods`."""
+"""Pod helpers that several controllers share. Only `list_owned_pods` and `set_status` use the registry."""
 
 from __future__ import annotations
 
@@ -15,64 +15,68 @@ Object = Mapping[str, Any]
 
 
 def owned_pods(registry: Registry, owner: Object) -> list[dict[str, Any]]:
-    """The pods that `owner` controls, by name."""
+    """Returns the pods that `owner` controls, sorted by name."""
     uid = owner["metadata"]["uid"]
     pods = registry.list("pods", owner["metadata"]["namespace"])
     return [pod for pod in pods if (controller_of(pod) or {}).get("uid") == uid]
 
 
 def condition(pod: Object, kind: str) -> bool:
-    """Whether the pod's condition is True."""
+    """Returns whether the pod's condition of type `kind` is True."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(c["type"] == kind and c["status"] == "True" for c in conditions)
+    return any(
+        pod_condition["type"] == kind and pod_condition["status"] == "True" for pod_condition in conditions
+    )
 
 
 def is_terminating(pod: Object) -> bool:
-    """Whether its deletion has begun."""
+    """Returns whether the pod is being deleted."""
     return "deletionTimestamp" in pod["metadata"]
 
 
 def is_ready(pod: Object) -> bool:
-    """Whether it serves: Ready, and not on its way out."""
+    """Returns whether the pod is Ready and not being deleted."""
     return condition(pod, "Ready") and not is_terminating(pod)
 
 
 def is_available(pod: Object, min_ready_s: float) -> bool:
-    """Ready for at least `min_ready_s`."""
+    """Returns whether the pod has been ready for at least `min_ready_s`."""
     if not is_ready(pod):
         return False
     if not min_ready_s:
         return True
-    since = next(c for c in pod["status"]["conditions"] if c["type"] == "Ready").get("lastTransitionTime")
-    began = datetime.fromisoformat(str(since).replace("Z", "+00:00"))
-    return (datetime.now(UTC) - began).total_seconds() >= min_ready_s
+    ready = next(
+        pod_condition for pod_condition in pod["status"]["conditions"] if pod_condition["type"] == "Ready"
+    )
+    ready_since = datetime.fromisoformat(str(ready.get("lastTransitionTime")).replace("Z", "+00:00"))
+    return (datetime.now(UTC) - ready_since).total_seconds() >= min_ready_s
 
 
 def phase(pod: Object) -> str:
-    """Pending until the node says otherwise."""
+    """Returns the pod's phase, which is Pending until the node reports another."""
     return str((pod.get("status") or {}).get("phase") or "Pending")
 
 
 def is_finished(pod: Object) -> bool:
-    """Whether all its containers have ended for good."""
+    """Returns whether the pod has reached the phase Succeeded or Failed."""
     return phase(pod) in ("Succeeded", "Failed")
 
 
 def is_active(pod: Object) -> bool:
-    """Neither finished nor being deleted."""
+    """Returns whether the pod is neither finished nor being deleted."""
     return not is_finished(pod) and not is_terminating(pod)
 
 
 def template_hash(template: Object, salt: int = 0) -> str:
-    """A short name for a pod template; `salt` tells apart two that collide."""
+    """Returns a 10-character hash of a pod template. `salt` separates two templates that collide."""
     text = json.dumps(template, sort_keys=True, separators=(",", ":")) + (str(salt) if salt else "")
     digest = hashlib.sha256(text.encode()).hexdigest()
-    safe = "bcdfghjklmnpqrstvwxz2456789"  # as Kubernetes: no vowels, no accidental words
-    return "".join(safe[int(digest[i : i + 2], 16) % len(safe)] for i in range(0, 20, 2))
+    alphabet = "bcdfghjklmnpqrstvwxz2456789"  # as Kubernetes: no vowels, no accidental words
+    return "".join(alphabet[int(digest[i : i + 2], 16) % len(alphabet)] for i in range(0, 20, 2))
 
 
 def from_template(owner: Object, template: Object, labels: Mapping[str, str]) -> dict[str, Any]:
-    """A pod of `template`, owned; without a name."""
+    """Builds an unnamed pod from `template`, owned by `owner` and with the extra `labels`."""
     meta = template.get("metadata") or {}
     metadata: dict[str, Any] = {
         "namespace": owner["metadata"]["namespace"],
@@ -93,6 +97,6 @@ def set_status(registry: Registry, resource: str, obj: Object, status: Mapping[s
             resource,
             meta.get("namespace"),
             meta["name"],
-            lambda now: {**now, "status": {**status}},
+            lambda current: {**current, "status": {**status}},
             "status",
         )

@@ -14,13 +14,13 @@ RESOURCE = "persistentvolumeclaims"
 
 
 class ProtectionReconciler:
-    """Takes the finalizer away from claims that may go."""
+    """Removes the protection finalizer from deleted claims that no scheduled pod uses."""
 
     def __init__(self, registry: Registry) -> None:
         self._registry = registry
 
     def sources(self) -> list[Source]:
-        """Claims, and the pods that use them."""
+        """Returns the watches on claims and on the pods that use them."""
         return [Source(RESOURCE, own_key), Source("pods", _claims_of)]
 
     def reconcile(self, namespace: str, name: str) -> None:
@@ -35,8 +35,8 @@ class ProtectionReconciler:
         pods = self._registry.list("pods", namespace)
         if any(pod["spec"].get("nodeName") and (namespace, name) in _claims_of("", pod) for pod in pods):
             return
-        left = [finalizer for finalizer in finalizers if finalizer != CLAIM_PROTECTION]
-        self._registry.patch(RESOURCE, namespace, name, {"metadata": {"finalizers": left or None}})
+        remaining = [finalizer for finalizer in finalizers if finalizer != CLAIM_PROTECTION]
+        self._registry.patch(RESOURCE, namespace, name, {"metadata": {"finalizers": remaining or None}})
 
 
 def _claims_of(_event: str, pod: Object) -> Iterable[Key]:

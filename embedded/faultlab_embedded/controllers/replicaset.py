@@ -17,30 +17,30 @@ _MIN_READY_CHECK_S = 1.0
 
 
 class ReplicaSetReconciler:
-    """Creates and deletes pods until the number is right; the least useful go first."""
+    """Creates and deletes pods to match a ReplicaSet's replicas. The least useful pods are deleted first."""
 
     def __init__(self, registry: Registry, recorder: Recorder) -> None:
         self._registry = registry
         self._recorder = recorder
 
     def sources(self) -> list[Source]:
-        """The sets, and the pods that they own or may take."""
-        claims = adoption.claim_keys(self._registry, RESOURCE, "ReplicaSet")
-        return [Source(RESOURCE, own_key), Source("pods", claims)]
+        """Returns the watches on ReplicaSets and on the pods that they own or may adopt."""
+        map_pod = adoption.claim_keys(self._registry, RESOURCE, "ReplicaSet")
+        return [Source(RESOURCE, own_key), Source("pods", map_pod)]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """Reconciles one object."""
+        """Reconciles one ReplicaSet. Returns a requeue delay while a pod is ready but not yet available."""
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return None
         obj = found.decode()
-        wanted = 1 if obj["spec"].get("replicas") is None else int(obj["spec"]["replicas"])
+        desired = 1 if obj["spec"].get("replicas") is None else int(obj["spec"]["replicas"])
         if "deletionTimestamp" not in obj["metadata"]:
             adoption.settle(self._registry, "pods", obj)
             active = [pod for pod in pods.owned_pods(self._registry, obj) if pods.is_active(pod)]
-            for _ in range(wanted - len(active)):
+            for _ in range(desired - len(active)):
                 self._create(obj)
-            for pod in sorted(active, key=_usefulness)[: max(0, len(active) - wanted)]:
+            for pod in sorted(active, key=_usefulness)[: max(0, len(active) - desired)]:
                 self._delete(obj, pod)
         return self._write_status(namespace, name)
 
@@ -48,11 +48,11 @@ class ReplicaSetReconciler:
         pod = pods.from_template(obj, obj["spec"]["template"], {})
         pod["metadata"]["generateName"] = f"{obj['metadata']['name']}-"
         try:
-            made = self._registry.create("pods", pod)
+            created = self._registry.create("pods", pod)
         except ApiError as error:
             self._recorder.warning(obj, "FailedCreate", f"Error creating: {error}")
             raise
-        self._recorder.normal(obj, "SuccessfulCreate", f"Created pod: {made['metadata']['name']}")
+        self._recorder.normal(obj, "SuccessfulCreate", f"Created pod: {created['metadata']['name']}")
 
     def _delete(self, obj: Object, pod: Object) -> None:
         meta = pod["metadata"]
@@ -65,17 +65,17 @@ class ReplicaSetReconciler:
             return None
         obj = found.decode()
         min_ready_s = float(obj["spec"].get("minReadySeconds") or 0)
-        held = [pod for pod in pods.owned_pods(self._registry, obj) if pods.is_active(pod)]
-        ready = [pod for pod in held if pods.is_ready(pod)]
+        active = [pod for pod in pods.owned_pods(self._registry, obj) if pods.is_active(pod)]
+        ready = [pod for pod in active if pods.is_ready(pod)]
         available = [pod for pod in ready if pods.is_available(pod, min_ready_s)]
         labels = ((obj["spec"]["template"].get("metadata") or {}).get("labels") or {}).items()
-        full = [p for p in held if labels <= (p["metadata"].get("labels") or {}).items()]
+        fully_labeled = [pod for pod in active if labels <= (pod["metadata"].get("labels") or {}).items()]
         status: dict[str, Any] = {
-            "replicas": len(held),
+            "replicas": len(active),
             "observedGeneration": obj["metadata"].get("generation", 1),
         }
         for key, counted in (
-            ("fullyLabeledReplicas", full),
+            ("fullyLabeledReplicas", fully_labeled),
             ("readyReplicas", ready),
             ("availableReplicas", available),
         ):
@@ -86,8 +86,10 @@ class ReplicaSetReconciler:
 
 
 def _usefulness(pod: Object) -> tuple[bool, int, bool, str]:
-    """Sorts those first that are missed least: unbound, pending, unready, young."""
+    """Returns a sort key that puts the best pods to delete first: unscheduled, pending, unready, newest."""
     rank = {"Pending": 0, "Unknown": 1}.get(pods.phase(pod), 2)
-    # Younger ones sort first: their creation time is later, so its characters are turned around.
-    created = "".join(chr(0x7F - ord(c)) for c in pod["metadata"].get("creationTimestamp") or "")
+    # Inverting each character of the timestamp makes newer pods sort first.
+    created = "".join(
+        chr(0x7F - ord(character)) for character in pod["metadata"].get("creationTimestamp") or ""
+    )
     return bool(pod["spec"].get("nodeName")), rank, pods.is_ready(pod), created

@@ -1,5 +1,4 @@
-"""ControllerRevisions: the templates that a StatefulSet or DaemonSet has had, so that old pods can be told
-apart."""
+"""ControllerRevisions: the template history of a StatefulSet or DaemonSet, which identifies outdated pods."""
 
 from __future__ import annotations
 
@@ -14,21 +13,23 @@ Object = Mapping[str, Any]
 RESOURCE = "controllerrevisions.apps"
 HASH_LABEL = "controller-revision-hash"
 _OWN_HASH_LABEL = "controller.kubernetes.io/hash"
-"""The hash label of StatefulSet revisions; those of a DaemonSet have the label that its pods have."""
+"""The hash label of a StatefulSet's revisions. A DaemonSet's revisions use the same label as its pods."""
 _DEFAULT_LIMIT = 10
 
 
 def update_revision(registry: Registry, owner: Object, hash_label_is_name: bool) -> tuple[str, str]:
-    """Makes sure that the owner's present template has its revision: (name, value of the pods' hash
-    label)."""
+    """Ensures that the newest revision has the owner's current template.
+
+    Returns (revision name, value of the pods' hash label).
+    """
     template = owner["spec"]["template"]
     digest = template_hash(template)
     name = f"{owner['metadata']['name']}-{digest}"
     namespace = owner["metadata"]["namespace"]
-    known = revisions(registry, owner)
-    newest = max((int(r.get("revision") or 0) for r in known), default=0)
-    mine = next((r for r in known if r["metadata"]["name"] == name), None)
-    if mine is None:
+    history = revisions(registry, owner)
+    newest = max((int(revision.get("revision") or 0) for revision in history), default=0)
+    existing = next((revision for revision in history if revision["metadata"]["name"] == name), None)
+    if existing is None:
         registry.create(
             RESOURCE,
             {
@@ -41,7 +42,11 @@ def update_revision(registry: Registry, owner: Object, hash_label_is_name: bool)
                         **((template.get("metadata") or {}).get("labels") or {}),
                         _OWN_HASH_LABEL if hash_label_is_name else HASH_LABEL: digest,
                     },
-                    **({"annotations": noted} if (noted := owner["metadata"].get("annotations")) else {}),
+                    **(
+                        {"annotations": owner_annotations}
+                        if (owner_annotations := owner["metadata"].get("annotations"))
+                        else {}
+                    ),
                     "ownerReferences": [owner_reference(owner)],
                 },
                 # As a strategic merge patch, which `kubectl rollout undo` sends back.
@@ -49,20 +54,20 @@ def update_revision(registry: Registry, owner: Object, hash_label_is_name: bool)
                 "revision": newest + 1,
             },
         )
-    elif int(mine.get("revision") or 0) < newest:  # a template that has been there before
+    elif int(existing.get("revision") or 0) < newest:  # a rollback to an earlier template
         registry.patch(RESOURCE, namespace, name, {"revision": newest + 1})
     return name, name if hash_label_is_name else digest
 
 
 def revisions(registry: Registry, owner: Object) -> list[dict[str, Any]]:
-    """All revisions of the owner."""
+    """Returns all ControllerRevisions that the owner controls."""
     uid = owner["metadata"]["uid"]
-    held = registry.list(RESOURCE, owner["metadata"]["namespace"])
-    return [revision for revision in held if (controller_of(revision) or {}).get("uid") == uid]
+    in_namespace = registry.list(RESOURCE, owner["metadata"]["namespace"])
+    return [revision for revision in in_namespace if (controller_of(revision) or {}).get("uid") == uid]
 
 
 def template_of(registry: Registry, owner: Object, name: str) -> Object:
-    """The pod template of a revision; the present one if the revision is gone."""
+    """Returns the pod template of a revision, or the owner's current template if the revision is gone."""
     found = registry.find(RESOURCE, owner["metadata"]["namespace"], name)
     template: Object = (
         found.decode()["data"]["spec"]["template"] if found is not None else owner["spec"]["template"]
@@ -71,10 +76,12 @@ def template_of(registry: Registry, owner: Object, name: str) -> Object:
 
 
 def prune(registry: Registry, owner: Object, in_use: set[str]) -> None:
-    """Deletes the oldest revisions beyond `revisionHistoryLimit` that no pod has."""
+    """Deletes the oldest revisions beyond `revisionHistoryLimit`, except those named in `in_use`."""
     limit = owner["spec"].get("revisionHistoryLimit")
-    unused = [r for r in revisions(registry, owner) if r["metadata"]["name"] not in in_use]
-    unused.sort(key=lambda r: int(r.get("revision") or 0))
+    unused = [
+        revision for revision in revisions(registry, owner) if revision["metadata"]["name"] not in in_use
+    ]
+    unused.sort(key=lambda revision: int(revision.get("revision") or 0))
     excess = len(unused) - (_DEFAULT_LIMIT if limit is None else int(limit))
     for revision in unused[: max(0, excess)]:
         meta = revision["metadata"]

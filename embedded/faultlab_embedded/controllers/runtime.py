@@ -1,9 +1,9 @@
 """The shared controller loop: watches enqueue keys, and workers reconcile one key at a time.
 
-A reconcile moves the actual state towards the desired one; which event woke it does not matter. It is
-synchronous (the registry is), so nothing comes between its reads and its writes. An `ApiError` in it (a
-conflict, an object that vanished) is tried again after 10 ms, doubling to 5 s, at most 12 times in a row;
-then the key rests until the next event or resync.
+A reconcile moves the actual state towards the desired one, whichever event triggered it. It is synchronous,
+like the registry, so nothing comes between its reads and its writes. After an `ApiError` (a conflict, an
+object that vanished) it is retried after 10 ms, doubling to 5 s, at most 12 times in a row. Then the key is
+dropped until the next event or resync.
 """
 
 from __future__ import annotations
@@ -37,14 +37,14 @@ class Reconciler(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """Events of `resource` wake the keys that `keys` names."""
+    """A controller's watch. `keys` maps each event of `resource` (type, object) to the keys to reconcile."""
 
     resource: str
     keys: Callable[[str, Object], Iterable[Key]]
 
 
 class WorkQueue:
-    """Keys to reconcile, each at most once, in the order they came; a key may be put back for later."""
+    """A FIFO queue of keys to reconcile, without duplicates. A key can also be added after a delay."""
 
     def __init__(self) -> None:
         self._ready: dict[Key, None] = {}
@@ -53,14 +53,14 @@ class WorkQueue:
         self._woken = asyncio.Event()
 
     def add(self, key: Key) -> None:
-        """Now. A key that waits for later is brought forward."""
+        """Enqueues a key now, cancelling any delayed add of that key."""
         if timer := self._timers.pop(key, None):
             timer.cancel()
         self._ready[key] = None
         self._woken.set()
 
     def add_after(self, key: Key, seconds: float) -> None:
-        """Later, unless it comes up before."""
+        """Enqueues a key after a delay, unless it is already queued or is added earlier."""
         if key in self._ready:
             return
         if timer := self._timers.pop(key, None):
@@ -68,11 +68,11 @@ class WorkQueue:
         self._timers[key] = asyncio.get_running_loop().call_later(seconds, self.add, key)
 
     def succeeded(self, key: Key) -> None:
-        """Forgets earlier failures."""
+        """Resets the key's failure count after a successful reconcile."""
         self._failures.pop(key, None)
 
     def failed(self, key: Key) -> bool:
-        """Puts the key back with back-off; False if it was the last try."""
+        """Requeues the key with exponential back-off. Returns False instead once MAX_RETRIES is exceeded."""
         count = self._failures[key] = self._failures.get(key, 0) + 1
         if count > MAX_RETRIES:
             del self._failures[key]
@@ -81,7 +81,7 @@ class WorkQueue:
         return True
 
     async def get(self) -> Key:
-        """The next key."""
+        """Waits for the next key and removes it from the queue."""
         while not self._ready:
             self._woken.clear()
             await self._woken.wait()
@@ -90,7 +90,7 @@ class WorkQueue:
         return key
 
     def close(self) -> None:
-        """Cancels what waits."""
+        """Cancels all delayed adds."""
         for timer in self._timers.values():
             timer.cancel()
 
@@ -126,7 +126,7 @@ class Controller:
         while True:
             key = await self._queue.get()
             try:
-                again = self._reconciler.reconcile(*key)
+                requeue_after_s = self._reconciler.reconcile(*key)
             except ApiError as error:
                 if not self._queue.failed(key):
                     log.warning("%s %s/%s given up for now: %s", self._name, *key, error)
@@ -135,19 +135,19 @@ class Controller:
                 self._queue.failed(key)
             else:
                 self._queue.succeeded(key)
-                if again is not None:
-                    self._queue.add_after(key, again)
+                if requeue_after_s is not None:
+                    self._queue.add_after(key, requeue_after_s)
             await asyncio.sleep(0)
 
 
 def own_key(_event: str, obj: Object) -> Iterable[Key]:
-    """The object itself."""
+    """Maps an event to the key of the object itself."""
     meta = obj["metadata"]
     return [(meta.get("namespace", ""), meta["name"])]
 
 
 def controller_key(kind: str) -> Callable[[str, Object], Iterable[Key]]:
-    """The controller of that kind that owns the object."""
+    """Returns a key function that maps an object to its controller, if that is of this `kind`."""
 
     def keys(_event: str, obj: Object) -> Iterable[Key]:
         owner = controller_of(obj)
@@ -159,7 +159,7 @@ def controller_key(kind: str) -> Callable[[str, Object], Iterable[Key]]:
 
 
 def controller_of(obj: Object) -> Object | None:
-    """The owner reference with `controller: true`."""
+    """Returns the owner reference with `controller: true`, or None."""
     for owner in obj["metadata"].get("ownerReferences") or ():
         if owner.get("controller"):
             result: Object = owner

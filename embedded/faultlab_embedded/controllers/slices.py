@@ -1,4 +1,4 @@
-"""EndpointSlices: what Endpoints say, in the form that newer clients ask for (`kubectl describe service`)."""
+"""Mirrors Endpoints as EndpointSlices, which newer clients request (`kubectl describe service`)."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ SERVICE_LABEL = "kubernetes.io/service-name"
 
 
 class SliceReconciler:
-    """One slice for each Service that has Endpoints, under the same name."""
+    """Maintains one EndpointSlice of the same name for each Endpoints object."""
 
     def __init__(self, registry: Registry) -> None:
         self._registry = registry
 
     def sources(self) -> list[Source]:
-        """Endpoints, the slices themselves, and pods, whose readiness the Endpoints may not show."""
+        """Returns the watches on Endpoints, slices, and pods, whose readiness the Endpoints may not show."""
         return [Source("endpoints", own_key), Source(RESOURCE, self._own), Source("pods", self._publishers)]
 
     def _publishers(self, _event: str, pod: Object) -> Iterable[Key]:
@@ -34,7 +34,10 @@ class SliceReconciler:
         return own_key(event, piece) if SERVICE_LABEL in (piece["metadata"].get("labels") or {}) else []
 
     def reconcile(self, namespace: str, name: str) -> None:
-        """Writes the slice if it differs. That of deleted Endpoints goes with them: they own it."""
+        """Updates the slice if it differs.
+
+        Endpoints own their slice, so it is garbage collected with them.
+        """
         found = self._registry.find("endpoints", namespace, name)
         if found is None:
             return
@@ -44,7 +47,7 @@ class SliceReconciler:
         if service is not None and _publishes_unready(service.decode()):
             for entry in entries:
                 entry["conditions"] |= self._state_of_pod(namespace, entry)
-        wanted = {"endpoints": entries, "ports": _ports(endpoints)}
+        desired = {"endpoints": entries, "ports": _ports(endpoints)}
         family = "IPv6" if any(":" in entry["addresses"][0] for entry in entries) else "IPv4"
         old = self._registry.find(RESOURCE, namespace, name)
         if old is not None and entries and old.decode()["addressType"] != family:
@@ -64,11 +67,11 @@ class SliceReconciler:
                         "ownerReferences": [owner_reference(endpoints)],
                     },
                     "addressType": family,
-                    **wanted,
+                    **desired,
                 },
             )
-        elif any(old.decode().get(key) != value for key, value in wanted.items()):
-            self._registry.patch(RESOURCE, namespace, name, wanted)
+        elif any(old.decode().get(key) != value for key, value in desired.items()):
+            self._registry.patch(RESOURCE, namespace, name, desired)
 
     def _state_of_pod(self, namespace: str, entry: Object) -> dict[str, bool]:
         found = self._registry.find("pods", namespace, entry.get("targetRef", {}).get("name", ""))
@@ -79,12 +82,15 @@ class SliceReconciler:
 
 
 def _publishes_unready(service: Object) -> bool:
-    """Such a Service lists all its pods as ready. Only `serving` and `terminating` tell them apart."""
+    """Returns whether a Service lists all its pods as ready, whatever their state.
+
+    Only the conditions `serving` and `terminating` then tell the pods apart.
+    """
     return bool(service["spec"].get("selector") and service["spec"].get("publishNotReadyAddresses"))
 
 
 def _entries(endpoints: Object) -> list[dict[str, Any]]:
-    entries = []
+    entries: list[dict[str, Any]] = []
     for subset in endpoints.get("subsets") or ():
         for key, ready in (("addresses", True), ("notReadyAddresses", False)):
             for address in subset.get(key) or ():
@@ -92,12 +98,15 @@ def _entries(endpoints: Object) -> list[dict[str, Any]]:
                     "addresses": [address["ip"]],
                     "conditions": {"ready": ready, "serving": ready, "terminating": False},
                 }
-                kept = ("hostname", "nodeName", "targetRef")
-                entries.append({**entry, **{k: address[k] for k in kept if address.get(k)}})
+                copied_fields = ("hostname", "nodeName", "targetRef")
+                entries.append(
+                    {**entry, **{field: address[field] for field in copied_fields if address.get(field)}}
+                )
     return entries
 
 
 def _ports(endpoints: Object) -> list[dict[str, Any]]:
+    """Returns the ports of the first subset, in the form that an EndpointSlice has."""
     for subset in endpoints.get("subsets") or ():
         return [{"name": "", **port} for port in subset.get("ports") or ()]
     return []

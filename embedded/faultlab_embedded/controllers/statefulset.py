@@ -27,8 +27,11 @@ class _Set:
 
     obj: Object
     pods: dict[int, dict[str, Any]]
+    """The set's pods by ordinal."""
     current: str
+    """The name of the current revision."""
     update: str
+    """The name of the update revision."""
 
     @property
     def namespace(self) -> str:
@@ -44,8 +47,8 @@ class _Set:
 
     @property
     def replicas(self) -> int:
-        wanted = self.obj["spec"].get("replicas")
-        return 1 if wanted is None else int(wanted)
+        desired = self.obj["spec"].get("replicas")
+        return 1 if desired is None else int(desired)
 
     @property
     def wanted(self) -> range:
@@ -70,20 +73,25 @@ class _Set:
 
 
 class StatefulSetReconciler:
-    """One step at a time for OrderedReady, all at once for Parallel; updates always one by one, the last
-    first."""
+    """Manages a StatefulSet's pods: one at a time for OrderedReady, all at once for Parallel.
+
+    Updates always replace one pod at a time, the highest ordinal first.
+    """
 
     def __init__(self, registry: Registry, recorder: Recorder) -> None:
         self._registry = registry
         self._recorder = recorder
 
     def sources(self) -> list[Source]:
-        """The sets, and the pods that they own or may take."""
-        claims = adoption.claim_keys(self._registry, RESOURCE, "StatefulSet")
-        return [Source(RESOURCE, own_key), Source("pods", claims)]
+        """Returns the watches on StatefulSets and on the pods that they own or may adopt."""
+        map_pod = adoption.claim_keys(self._registry, RESOURCE, "StatefulSet")
+        return [Source(RESOURCE, own_key), Source("pods", map_pod)]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """Creates, deletes and replaces pods as the spec says; writes the status."""
+        """Creates, deletes and replaces pods to match the spec, and writes the status.
+
+        Returns a requeue delay while a pod is ready but not yet available.
+        """
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return None
@@ -97,31 +105,31 @@ class StatefulSetReconciler:
             self._step(snapshot)
         finally:
             self._write_status(self._snapshot(obj))
-        waits = snapshot.min_ready_s and any(
-            pods.is_ready(p) and not pods.is_available(p, snapshot.min_ready_s)
-            for p in snapshot.pods.values()
+        awaits_min_ready = snapshot.min_ready_s and any(
+            pods.is_ready(pod) and not pods.is_available(pod, snapshot.min_ready_s)
+            for pod in snapshot.pods.values()
         )
-        return _MIN_READY_CHECK_S if waits else None
+        return _MIN_READY_CHECK_S if awaits_min_ready else None
 
     def _snapshot(self, obj: Object) -> _Set:
         update, _ = revisions.update_revision(self._registry, obj, hash_label_is_name=True)
         current = (obj.get("status") or {}).get("currentRevision") or update
-        own = {}
+        by_ordinal: dict[int, dict[str, Any]] = {}
         for pod in pods.owned_pods(self._registry, obj):
-            number = _ordinal(obj, pod["metadata"]["name"])
-            if number is not None:
-                own[number] = pod
-        return _Set(obj, own, current, update)
+            ordinal = _ordinal(obj, pod["metadata"]["name"])
+            if ordinal is not None:
+                by_ordinal[ordinal] = pod
+        return _Set(obj, by_ordinal, current, update)
 
     # Pods
 
     def _step(self, snapshot: _Set) -> None:
-        for number, held in snapshot.pods.items():
-            settle_owner(self._registry, snapshot.obj, number, held, number not in snapshot.wanted)
-        for number in snapshot.wanted:
-            pod = snapshot.pods.get(number)
+        for ordinal, existing in snapshot.pods.items():
+            settle_owner(self._registry, snapshot.obj, ordinal, existing, ordinal not in snapshot.wanted)
+        for ordinal in snapshot.wanted:
+            pod = snapshot.pods.get(ordinal)
             if pod is None:
-                self._create(snapshot, number)
+                self._create(snapshot, ordinal)
                 healthy = False
             elif pods.is_finished(pod) and not pods.is_terminating(pod):
                 self._delete(snapshot, pod)
@@ -130,20 +138,22 @@ class StatefulSetReconciler:
                 healthy = pods.is_available(pod, snapshot.min_ready_s)
             if not healthy and not snapshot.parallel:
                 return
-        surplus = sorted((n for n in snapshot.pods if n not in snapshot.wanted), reverse=True)
-        for number in surplus:
-            if not pods.is_terminating(snapshot.pods[number]):
-                self._delete(snapshot, snapshot.pods[number])
+        surplus = sorted(
+            (ordinal for ordinal in snapshot.pods if ordinal not in snapshot.wanted), reverse=True
+        )
+        for ordinal in surplus:
+            if not pods.is_terminating(snapshot.pods[ordinal]):
+                self._delete(snapshot, snapshot.pods[ordinal])
             if not snapshot.parallel:
                 return
         if snapshot.strategy == "RollingUpdate":
             self._roll(snapshot)
 
     def _roll(self, snapshot: _Set) -> None:
-        """Replaces one pod of an old revision, the highest number first, when all above it are healthy."""
-        for number in reversed(snapshot.wanted):
-            pod = snapshot.pods.get(number)
-            if pod is None or number < snapshot.start + snapshot.partition:
+        """Replaces the outdated pod with the highest ordinal, once all pods above it are available."""
+        for ordinal in reversed(snapshot.wanted):
+            pod = snapshot.pods.get(ordinal)
+            if pod is None or ordinal < snapshot.start + snapshot.partition:
                 return
             if _revision(pod) != snapshot.update and not pods.is_terminating(pod):
                 self._delete(snapshot, pod)
@@ -170,8 +180,10 @@ class StatefulSetReconciler:
         self._recorder.normal(snapshot.obj, "SuccessfulDelete", text)
 
     def _pod(self, snapshot: _Set, number: int, claims: dict[str, str]) -> dict[str, Any]:
-        old = snapshot.strategy == "RollingUpdate" and number < snapshot.start + snapshot.partition
-        revision = snapshot.current if old else snapshot.update
+        keeps_old_revision = (
+            snapshot.strategy == "RollingUpdate" and number < snapshot.start + snapshot.partition
+        )
+        revision = snapshot.current if keeps_old_revision else snapshot.update
         template = revisions.template_of(self._registry, snapshot.obj, revision)
         name = f"{snapshot.name}-{number}"
         labels = {
@@ -185,7 +197,7 @@ class StatefulSetReconciler:
         spec["hostname"] = name
         if snapshot.obj["spec"].get("serviceName"):
             spec["subdomain"] = snapshot.obj["spec"]["serviceName"]
-        volumes = [v for v in spec.get("volumes") or () if v["name"] not in claims]
+        volumes = [volume for volume in spec.get("volumes") or () if volume["name"] not in claims]
         volumes += [
             {"name": volume, "persistentVolumeClaim": {"claimName": claim}}
             for volume, claim in claims.items()
@@ -195,16 +207,16 @@ class StatefulSetReconciler:
         return pod
 
     def _make_claims(self, snapshot: _Set, number: int) -> dict[str, str]:
-        """The claims of one pod, made where missing: volume name -> claim name."""
+        """Creates one pod's missing claims. Returns the claim name for each volume name."""
         claims = claim_names(snapshot.obj, number)
         match_labels = (snapshot.obj["spec"].get("selector") or {}).get("matchLabels") or {}
         for template in snapshot.obj["spec"].get("volumeClaimTemplates") or ():
             volume = template["metadata"]["name"]
             name = claims[volume]
-            there = self._registry.find("persistentvolumeclaims", snapshot.namespace, name)
-            if there is not None and "deletionTimestamp" in there.decode()["metadata"]:
+            existing = self._registry.find("persistentvolumeclaims", snapshot.namespace, name)
+            if existing is not None and "deletionTimestamp" in existing.decode()["metadata"]:
                 raise Conflict(f"pvc {name} is being deleted")
-            if there is not None:
+            if existing is not None:
                 continue
             labels = {**(template["metadata"].get("labels") or {}), **match_labels}
             meta: dict[str, Any] = {"name": name, "namespace": snapshot.namespace, "labels": labels}
@@ -219,18 +231,18 @@ class StatefulSetReconciler:
     # Status
 
     def _write_status(self, snapshot: _Set) -> None:
-        held = list(snapshot.pods.values())
-        ready = [pod for pod in held if pods.condition(pod, "Ready")]
-        available = [pod for pod in held if pods.is_available(pod, snapshot.min_ready_s)]
-        updated = [p for p in held if _revision(p) == snapshot.update and not pods.is_terminating(p)]
+        owned = list(snapshot.pods.values())
+        ready = [pod for pod in owned if pods.condition(pod, "Ready")]
+        available = [pod for pod in owned if pods.is_available(pod, snapshot.min_ready_s)]
+        updated = [pod for pod in owned if _revision(pod) == snapshot.update and not pods.is_terminating(pod)]
         current = snapshot.current
-        complete = len(updated) == snapshot.replicas == len(ready) == len(held)
+        complete = len(updated) == snapshot.replicas == len(ready) == len(owned)
         if snapshot.strategy == "RollingUpdate" and complete:
             current = snapshot.update
-        at_current = [p for p in held if _revision(p) == current and not pods.is_terminating(p)]
+        at_current = [pod for pod in owned if _revision(pod) == current and not pods.is_terminating(pod)]
         status = {
             "observedGeneration": snapshot.obj["metadata"].get("generation", 1),
-            "replicas": len(held),
+            "replicas": len(owned),
             "availableReplicas": len(available),
             "currentRevision": current,
             "updateRevision": snapshot.update,
@@ -241,12 +253,12 @@ class StatefulSetReconciler:
         latest = self._registry.find(RESOURCE, snapshot.namespace, snapshot.name)
         if latest is not None and latest.uid == snapshot.obj["metadata"]["uid"]:
             pods.set_status(self._registry, RESOURCE, latest.decode(), status)
-        in_use = {_revision(pod) for pod in held} | {current, snapshot.update}
+        in_use = {_revision(pod) for pod in owned} | {current, snapshot.update}
         revisions.prune(self._registry, snapshot.obj, in_use)
 
 
 def _ordinal(obj: Object, pod: str) -> int | None:
-    """The number in the name of a pod that the set could have made."""
+    """Returns the ordinal in a pod's name, or None if the set could not have created that name."""
     match = re.fullmatch(re.escape(obj["metadata"]["name"]) + r"-(\d+)", pod)
     return int(match.group(1)) if match else None
 

@@ -1,4 +1,4 @@
-"""A build of a program, and the progress of getting one."""
+"""An installed build of a program, and the callback that reports progress while one is fetched."""
 
 from collections.abc import Callable
 from pathlib import Path

@@ -28,21 +28,24 @@ PACKAGES = ".faultlab-packages"
 
 
 class Cache:
-    """Methods that write raise OSError."""
+    """The cache directory, laid out as the module describes. Methods that write raise OSError."""
 
     def __init__(self, root: Path) -> None:
         self.root = root
         self.index = root / ".faultlab-index"
 
     def builds(self, program: str = "*") -> list[Build]:
-        return sorted(
-            Build(prefix.parent.name, parse(prefix.name), source, prefix)
-            for source in _SOURCES
-            for prefix in self.root.glob(f"{program}/[0-9]*-{source}")
-            if prefix.name == f"{dotted(parse(prefix.name))}-{source}"
-        )
+        """Returns the cached builds of the programs that match a glob pattern, sorted."""
+        builds: list[Build] = []
+        for source in _SOURCES:
+            for prefix in self.root.glob(f"{program}/[0-9]*-{source}"):
+                version = parse(prefix.name)
+                if prefix.name == f"{dotted(version)}-{source}":
+                    builds.append(Build(prefix.parent.name, version, source, prefix))
+        return sorted(builds)
 
     def prefix(self, program: str, version: Version, source: Source) -> Path:
+        """Returns the directory in which this build is, or would be, installed."""
         return self.root / program / f"{dotted(version)}-{source}"
 
     def add(
@@ -53,7 +56,7 @@ class Cache:
         install: Callable[[Path, Path], None],
         progress: Progress = no_progress,
     ) -> Build:
-        """Adds a build; see `fill`."""
+        """Installs a build with `install`, unless it is already cached, and returns it. See `fill`."""
         final = self.prefix(program, version, source)
         self.fill(final, install, progress)
         return Build(program, version, source, final)
@@ -61,8 +64,11 @@ class Cache:
     def fill(
         self, final: Path, install: Callable[[Path, Path], None], progress: Progress = no_progress
     ) -> None:
-        """Makes an entry unless another process has. `install(staging, final)` fills `staging`, which is then
-        renamed to `final`. It may leave temporary files next to `staging`."""
+        """Creates the entry `final`, unless it exists or another process creates it first.
+
+        `install(staging, final)` fills `staging`, which is then renamed to `final`. It may leave temporary
+        files next to `staging`.
+        """
         if final.exists():
             return
         with self._writing(final.parent.name, progress) as scratch:
@@ -71,10 +77,14 @@ class Cache:
                 (scratch / "prefix").rename(final)
 
     def folder_entries(self) -> list[Path]:
-        return sorted(entry for kind in (CODE, PACKAGES) for entry in self.root.glob(f"{kind}/[0-9a-f]*"))
+        """Returns the code and package directories of all images that were built from folders."""
+        entries: list[Path] = []
+        for kind in (CODE, PACKAGES):
+            entries += self.root.glob(f"{kind}/[0-9a-f]*")
+        return sorted(entries)
 
     def remove(self, entry: Path) -> bool:
-        """Removes a build's directory or a folder's entry; False if a container is using it."""
+        """Removes a build's directory or a folder's entry. Returns False if a container is using it."""
         with (
             self._writing(entry.parent.name) as scratch,
             suppress(BlockingIOError, FileNotFoundError),
@@ -92,28 +102,31 @@ class Cache:
             shutil.rmtree(self.index)
 
     def using_index(self) -> AbstractContextManager[None]:
+        """Returns a context manager that protects the package index from being removed."""
         self.root.mkdir(parents=True, exist_ok=True)
         return in_use(self.root)
 
     def recall(self, program: str, wanted: Version) -> Version | None:
-        """Returns what `remember` stored for a tag, or None."""
+        """Returns the version that `store_tag` recorded for a requested version, or None."""
         try:
             return parse(self._tag_file(program, wanted).read_text(errors="replace"))
         except OSError:
             return None
 
     def remember(self, program: str, wanted: Version, offered: Version) -> None:
+        """Records which version the channel offers for a requested version, for use without a network."""
         file = self._tag_file(program, wanted)
         file.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.NamedTemporaryFile("w", dir=file.parent, delete=False) as fresh:
-            fresh.write(dotted(offered))
-        os.replace(fresh.name, file)
+        with tempfile.NamedTemporaryFile("w", dir=file.parent, delete=False) as temporary:
+            temporary.write(dotted(offered))
+        os.replace(temporary.name, file)
 
     def _tag_file(self, program: str, wanted: Version) -> Path:
         return self.root / program / "tags" / (dotted(wanted) or "latest")
 
     @contextmanager
     def _writing(self, program: str, progress: Progress = no_progress) -> Iterator[Path]:
+        """Locks a program's directory for writing, and yields a temporary directory inside it."""
         directory = self.root / program
         directory.mkdir(parents=True, exist_ok=True)
         with ExitStack() as lock:
@@ -130,7 +143,10 @@ class Cache:
 
 
 def in_use(directory: Path) -> AbstractContextManager[None]:
-    """Protects a directory of the cache from pruning. Raises OSError if it is gone."""
+    """Returns a context manager that protects a cache directory from pruning.
+
+    Raises OSError if it is gone.
+    """
     return _locked(directory, fcntl.LOCK_SH)
 
 

@@ -43,11 +43,11 @@ class Maven(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A program that consists of jars from Maven Central."""
 
     jars: Annotated[dict[FullVersion, str], msgspec.Meta(min_length=1)]
-    """By version: the file that lists its jars and their hashes."""
+    """The file that lists the jars and their hashes, for each version."""
     directory: AbsolutePath
     """Where containers see the jars."""
     java: Annotated[int, msgspec.Meta(ge=9)]
-    """The oldest major version of Java that runs them."""
+    """The oldest major version of Java that can run the jars."""
 
     @property
     def listings(self) -> dict[Version, Path]:
@@ -94,20 +94,26 @@ class Program(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields
         for image in self.images:
             if ":" in image.rpartition("/")[2]:
                 raise ValueError(f"write the image {image!r} without a tag")
-        for file in (*self.files, *(file for variant in self.variants for file in variant.files)):
+        all_files = list(self.files)
+        for variant in self.variants:
+            all_files += variant.files
+        for file in all_files:
             if not any(file.startswith(f"{volume}/") for volume in self.volumes):
                 raise ValueError(f"the file {file} is not in any of `volumes`")
 
 
 def load(user_table: Path) -> list[Program]:
     """Returns the user's entries, then the built-in ones that they do not replace. Raises ImageError."""
-    own = _read(user_table) if os.path.exists(user_table) else {}
-    return [*own.values(), *(program for name, program in _read(_BUILT_IN).items() if name not in own)]
+    user_programs = _read(user_table) if os.path.exists(user_table) else {}
+    return [
+        *user_programs.values(),
+        *(program for name, program in _read(_BUILT_IN).items() if name not in user_programs),
+    ]
 
 
 def _read(file: Path) -> Mapping[str, Program]:
     where = str(file)
-    programs = {}
+    programs: dict[str, Program] = {}
     try:
         entries = msgspec.convert(yaml.safe_load(file.read_bytes()) or {}, dict[Name, object])
         for name, entry in entries.items():
@@ -119,7 +125,7 @@ def _read(file: Path) -> Mapping[str, Program]:
 
 
 def _located(program: Program, name: str, folder: Path) -> Program:
-    """Names the entry, and completes the paths that are relative to its table's folder."""
+    """Returns the program with its name set, and with its relative paths resolved against `folder`."""
     maven = program.maven
     if maven:
         jars = {version: str(folder / file) for version, file in maven.jars.items()}

@@ -21,10 +21,10 @@ class _Answer:
 
 
 class ImageClient:
-    """Sends one request for each image name at a time, so the replicas of a workload share one pull.
+    """Sends one request per image name at a time, so that the replicas of a workload share one pull.
 
-    Equal requests that wait for their turn together share one answer too, or every replica would repeat an
-    install that fails. Nobody gets an answer that was begun before they asked: the folder may have changed.
+    Equal requests that wait together also share one result, or every replica would repeat a failing install.
+    No caller gets the result of a request that began before its call, since the folder may have changed.
     """
 
     def __init__(self, fd: int) -> None:
@@ -33,28 +33,29 @@ class ImageClient:
         self._waiting: dict[str, _Answer] = {}
 
     async def resolve(self, name: str, volumes: Sequence[str], on_pulling: Callable[[], None]) -> Image:
-        """See `Resolver.resolve`. Raises ImageError."""
+        """Resolves an image name through the service; see `Resolver.resolve`. Raises ImageError."""
         return await self._in_turn(name, json.dumps({"name": name, "volumes": volumes}), on_pulling)
 
     async def install(self, wanted: Wanted, on_pulling: Callable[[], None]) -> str:
-        """Returns the folder with the packages. Raises ImageError."""
+        """Installs a container's packages, and returns their directory. Raises ImageError."""
         request = json.dumps({"packages": wanted})
         return (await self._in_turn(" ".join(wanted.requirements), request, on_pulling)).cache_entry
 
     async def _in_turn(self, name: str, request: str, on_pulling: Callable[[], None]) -> Image:
-        answer = self._waiting.setdefault(request, _Answer())
+        """Sends a request under the lock for `name`, and shares the result with equal waiting requests."""
+        result = self._waiting.setdefault(request, _Answer())
         async with self._turns[name]:
-            if answer.value is None:
+            if result.value is None:
                 self._waiting.pop(request, None)
                 try:
-                    answer.value = await self._request(request, on_pulling)
+                    result.value = await self._request(request, on_pulling)
                 except ImageError as error:
-                    answer.value = error
+                    result.value = error
                 except OSError as error:
-                    answer.value = ImageError(f"the image service failed ({error}); see the world's log")
-        if isinstance(answer.value, ImageError):
-            raise answer.value
-        return answer.value
+                    result.value = ImageError(f"the image service failed ({error}); see the world's log")
+        if isinstance(result.value, ImageError):
+            raise result.value
+        return result.value
 
     async def _request(self, request: str, on_pulling: Callable[[], None]) -> Image:
         ours, theirs = socket.socketpair()

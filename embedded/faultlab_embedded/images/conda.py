@@ -21,10 +21,10 @@ T = TypeVar("T")
 
 
 class _Loop(asyncio.SelectorEventLoop):
-    """Closes only after rattler's threads have returned from delivering their results.
+    """An event loop that closes only after rattler's threads have finished delivering their results.
 
-    Such a thread gives up the GIL while it wakes the loop. If Python exits before the thread has it back, the
-    process aborts.
+    Such a thread releases the GIL while it wakes the loop. If Python exits before the thread has the GIL
+    back, the process aborts.
     """
 
     _delivering = 0
@@ -55,21 +55,23 @@ class Channel:
         """Returns the package's releases for this platform, without pre-releases."""
         platforms = [rattler.Subdir.current(), rattler.Subdir("noarch")]
         query = self._gateway.query([self._url], platforms, [package], recursive=False)
-        found = self._run(query, f"look up {package}", _INDEX_TIMEOUT_S)
-        texts = {str(record.version) for records in found for record in records}
+        records_by_platform = self._run(query, f"look up {package}", _INDEX_TIMEOUT_S)
+        texts: set[str] = set()
+        for records in records_by_platform:
+            texts.update(str(record.version) for record in records)
         return {parse(text) for text in texts if re.fullmatch(r"[\d.]+", text)}
 
     def install(self, package: str, version: Version, progress: Progress, staging: Path, final: Path) -> None:
         """Installs the package and its dependencies in `staging`, to be run from `final`."""
-        what = f"{package} {dotted(version)}"
-        progress(f"resolving {what}", 0, 0)
+        label = f"{package} {dotted(version)}"
+        progress(f"resolving {label}", 0, 0)
         solving = rattler.solve(
             [self._url],
             [f"{package} =={dotted(version)}"],
             gateway=self._gateway,
             virtual_packages=rattler.VirtualPackage.detect(),
         )
-        records = self._run(solving, f"resolve {what}", _INDEX_TIMEOUT_S)
+        records = self._run(solving, f"resolve {label}", _INDEX_TIMEOUT_S)
         installing = rattler.install(
             records,
             staging,
@@ -78,9 +80,9 @@ class Channel:
             client=self._client,
             execute_link_scripts=False,
             show_progress=False,
-            reporter=_Reporter(f"fetching {what}", records, progress),  # type: ignore[abstract]
+            reporter=_Reporter(f"fetching {label}", records, progress),  # type: ignore[abstract]
         )
-        self._run(installing, f"fetch {what}", _INSTALL_TIMEOUT_S)
+        self._run(installing, f"fetch {label}", _INSTALL_TIMEOUT_S)
 
     def _run(self, work: Coroutine[Any, Any, T], what: str, timeout_s: int) -> T:
         try:

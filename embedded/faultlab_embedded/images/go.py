@@ -1,4 +1,4 @@
-"""Builds programs from their makers' Go modules."""
+"""Builds programs from their official Go modules."""
 
 import os
 import subprocess
@@ -30,7 +30,7 @@ def build(go: str, modules: Mapping[str, str], version: str, prefix: Path) -> No
 
 
 def _run(command: list[str], directory: Path) -> str:
-    """Returns why the command failed; empty if it succeeded."""
+    """Runs a Go command. Returns why it failed, or "" if it succeeded."""
     env = {**os.environ, "CGO_ENABLED": "0", "GOWORK": "off"}
     try:
         subprocess.run(command, cwd=directory, env=env, capture_output=True, timeout=_TIMEOUT_S, check=True)

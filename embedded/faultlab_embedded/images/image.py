@@ -44,18 +44,20 @@ class Image:
     """The program's directory in the image cache, if that is its source."""
     more_cache_entries: tuple[str, ...] = ()
     contents: str = ""
-    """A directory with the files of an image that stands for a folder, by their paths in the container."""
+    """The directory with the files of an image built from a folder, laid out as in the container."""
     mounts: Mapping[str, str] = field(default_factory=dict)
     """Host directories that containers see read-only, by their paths in the container."""
     installer: tuple[str, ...] = ()
     """A command that takes a folder and Python packages, and installs them there: see `requirements`."""
     probed_eagerly: bool = False
-    """Whether its containers become Ready without waiting for their probe's next period."""
+    """Whether the image's containers become Ready without waiting for their probe's next period."""
 
     @classmethod
     def from_json(cls, fields: Mapping[str, Any]) -> "Image":
         """Restores an image from `dataclasses.asdict` and JSON."""
-        restored: dict[str, Any] = {k: tuple(v) if isinstance(v, list) else v for k, v in fields.items()}
+        restored: dict[str, Any] = {
+            name: tuple(value) if isinstance(value, list) else value for name, value in fields.items()
+        }
         return cls(**restored)
 
     def argv(self, command: Sequence[str], args: Sequence[str]) -> list[str]:
@@ -73,14 +75,16 @@ class Image:
         return [self.local_program(argv[0]), *argv[1:], *self._appended_to(argv)]
 
     def _appended_to(self, argv: Sequence[str]) -> tuple[str, ...]:
-        own = self.command and os.path.basename(argv[0]) == self.command[0]
-        if not own or any(word in _INFO_OPTIONS or word in self.appended[:1] for word in argv):
+        is_default_program = self.command and os.path.basename(argv[0]) == self.command[0]
+        if not is_default_program or any(word in _INFO_OPTIONS or word in self.appended[:1] for word in argv):
             return ()
         return self.appended
 
     def local_program(self, program: str) -> str:
-        """Maps a path in the real image (`/usr/local/bin/etcd`) to this image's program of that name, even if
-        the machine has another version at that path."""
+        """Maps a path in the real image (`/usr/local/bin/etcd`) to this image's program of that name.
+
+        This holds even if the machine has another version at that path.
+        """
         if self.contents and os.path.exists(f"{self.contents}/{program}"):
             return program
         if program.startswith("/usr/local/bin/") or (program.startswith("/") and not os.path.exists(program)):
@@ -88,5 +92,5 @@ class Image:
         return program
 
     def search_path(self) -> str:
-        """Returns the PATH of its containers."""
+        """Returns the PATH of the image's containers."""
         return ":".join((*self.path, STANDARD_PATH))

@@ -8,7 +8,7 @@ import re
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from faultlab_embedded.images.build import Build, Source
@@ -23,15 +23,22 @@ _DATA_DEPTH = 4
 
 def on_path(program: Program, search_path: str) -> list[Build]:
     """Returns the builds in the distribution's directories and on the PATH, in that order."""
-    directories = [found for pattern in program.installed_in for found in sorted(glob.glob(pattern))]
+    directories: list[str] = []
+    for pattern in program.installed_in:
+        directories += sorted(glob.glob(pattern))
     # The version behind a shim (pyenv, asdf) depends on the caller's home and working directory.
-    directories += [each for each in search_path.split(os.pathsep) if each and not each.endswith("/shims")]
+    directories += [
+        directory
+        for directory in search_path.split(os.pathsep)
+        if directory and not directory.endswith("/shims")
+    ]
     if _wheel_directories(program):  # The wheel also puts its programs into the environment.
-        directories = [each for each in directories if each != os.path.join(sys.prefix, "bin")]
+        directories = [directory for directory in directories if directory != os.path.join(sys.prefix, "bin")]
     return _builds(program, "PATH", map(Path, directories))
 
 
 def in_wheel(program: Program) -> list[Build]:
+    """Returns the program's builds in the Python wheel that its table entry names, if that is installed."""
     return _builds(program, "wheel", _wheel_directories(program))
 
 
@@ -42,34 +49,42 @@ def data_version(program: Program, volumes: Iterable[str]) -> Version:
         return ()
     patterns = ["*/" * depth + marker.file for depth in range(_DATA_DEPTH + 1)]
     versions: set[bytes] = set()
-    for file in (file for volume in volumes for pattern in patterns for file in Path(volume).glob(pattern)):
+    for file in _glob_volumes(volumes, patterns):
         if file.is_file() and file.stat().st_size:
             with file.open("rb") as source, mmap.mmap(source.fileno(), 0, access=mmap.ACCESS_READ) as data:
                 versions.update(re.findall(marker.pattern.encode(), data))
     return max((parse(version.decode(errors="replace")) for version in versions), default=())
 
 
+def _glob_volumes(volumes: Iterable[str], patterns: Sequence[str]) -> Iterator[Path]:
+    for volume in volumes:
+        for pattern in patterns:
+            yield from Path(volume).glob(pattern)
+
+
 def _wheel_directories(program: Program) -> list[Path]:
     package, _, directory = program.wheel.partition("/")
     spec = importlib.util.find_spec(package) if package.isidentifier() else None
-    return [Path(each, directory) for each in spec.submodule_search_locations or ()] if spec else []
+    return [Path(location, directory) for location in spec.submodule_search_locations or ()] if spec else []
 
 
 def _builds(program: Program, source: Source, directories: Iterable[Path]) -> list[Build]:
     name = program.command[0]
-    homes = dict.fromkeys(_home(each / name) for each in directories if os.access(each / name, os.X_OK))
+    homes = dict.fromkeys(
+        _home(directory / name) for directory in directories if os.access(directory / name, os.X_OK)
+    )
     builds = (Build(program.name, _version(program, home), source, home) for home in homes)
     return [build for build in builds if build.version]
 
 
 def _home(executable: Path) -> Path:
-    """Follows a symbolic link to the directory that holds the program's other tools."""
+    """Returns the directory with the program's other tools, following a symbolic link to the executable."""
     target = executable.resolve().with_name(executable.name)
     return (target if target.exists() and target.samefile(executable) else executable).parent
 
 
 def _version(program: Program, directory: Path) -> Version:
-    """Asks the program in an environment as bare as a container's; empty if it does not run there."""
+    """Runs the program in an environment as bare as a container's to get its version; () if that fails."""
     name, *arguments = program.version_command or (program.command[0], "--version")
     try:
         with tempfile.TemporaryDirectory() as home:
@@ -83,5 +98,5 @@ def _version(program: Program, directory: Path) -> Version:
             )
     except (OSError, subprocess.SubprocessError):
         return ()
-    found = re.search(program.version_pattern, output.decode(errors="replace"))
-    return parse(found[1] or "") if found else ()
+    match = re.search(program.version_pattern, output.decode(errors="replace"))
+    return parse(match[1] or "") if match else ()

@@ -19,7 +19,7 @@ _LINE = re.compile(r"([0-9a-f]{64}) [ *]((?:\w[\w.+-]*/)+\w[\w.+-]*\.jar)")
 class Jar(NamedTuple):
     sha256: str
     path: str
-    """Below the repository's root."""
+    """The jar's path below the repository's root."""
 
     @property
     def name(self) -> str:
@@ -27,7 +27,7 @@ class Jar(NamedTuple):
 
 
 def read_jars(file: Path) -> list[Jar]:
-    """Raises ImageError."""
+    """Parses a list of jars. Raises ImageError if it is unreadable, malformed or empty."""
     try:
         lines = file.read_text(errors="replace").splitlines()
     except OSError as error:
@@ -36,13 +36,13 @@ def read_jars(file: Path) -> list[Jar]:
     for number, line in enumerate(map(str.strip, lines), 1):
         if not line or line.startswith("#"):
             continue
-        found = _LINE.fullmatch(line)
-        if not found:
+        match = _LINE.fullmatch(line)
+        if not match:
             raise ImageError(
                 f"{file}, line {number}: expected a SHA-256 hash, two spaces and a jar's path in the "
                 "repository, such as org/slf4j/slf4j-api/2.0.13/slf4j-api-2.0.13.jar"
             )
-        jar = Jar(found[1], found[2])
+        jar = Jar(match[1], match[2])
         if jars.setdefault(jar.name, jar) != jar:
             raise ImageError(f"{file}, line {number}: another jar is also called {jar.name}")
     if not jars:
@@ -51,12 +51,12 @@ def read_jars(file: Path) -> list[Jar]:
 
 
 def record(jars: list[Jar], prefix: Path) -> None:
-    """Notes in a prefix which jars it has. Raises OSError."""
+    """Writes the list of installed jars into an installation prefix. Raises OSError."""
     (prefix / _RECORD).write_text("".join(f"{jar.sha256}  {jar.path}\n" for jar in jars))
 
 
 def is_outdated(prefix: Path, listing: Path) -> bool:
-    """Whether the list has changed since its jars were installed in `prefix`."""
+    """Returns whether the list has changed since its jars were installed in `prefix`."""
     try:
         return prefix.exists() and read_jars(prefix / _RECORD) != read_jars(listing)
     except ImageError:

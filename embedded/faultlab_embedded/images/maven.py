@@ -29,8 +29,8 @@ class Repository:
 
     def __init__(self, url: str) -> None:
         scheme, _, rest = url.rstrip("/").partition("://")
-        login, _, place = ("", "", rest) if scheme == "file" else rest.rpartition("@")
-        self._url = f"{scheme}://{place}"
+        login, _, location = ("", "", rest) if scheme == "file" else rest.rpartition("@")
+        self._url = f"{scheme}://{location}"
         self._login = unquote(login)
 
     def install(self, what: str, jars: list[Jar], progress: Progress, prefix: Path) -> None:
@@ -40,10 +40,10 @@ class Repository:
         for jar in jars:
             progress(f"fetching the jars of {what}", 0, 0)
             data = self._download(jar, deadline)
-            if (found := hashlib.sha256(data).hexdigest()) != jar.sha256:
+            if (digest := hashlib.sha256(data).hexdigest()) != jar.sha256:
                 raise ImageError(
-                    f"{jar.name} from {self._url} has the SHA-256 hash {found}, not the pinned {jar.sha256}, "
-                    "so nothing was installed"
+                    f"{jar.name} from {self._url} has the SHA-256 hash {digest}, "
+                    f"not the pinned {jar.sha256}, so nothing was installed"
                 )
             (prefix / LIBS / jar.name).write_bytes(data)
         record(jars, prefix)
@@ -85,7 +85,7 @@ def configured_url(settings_file: Path) -> str:
         raise ImageError(f"cannot read {settings_file} ({error}): set FAULTLAB_MAVEN_MIRROR") from error
     mirrors = settings.findall("{*}mirrors/{*}mirror")
     # Maven prefers a mirror of exactly this repository to an earlier one with a pattern.
-    for mirror in sorted(mirrors, key=lambda each: _text(each, "mirrorOf") != "central"):
+    for mirror in sorted(mirrors, key=lambda candidate: _text(candidate, "mirrorOf") != "central"):
         patterns = {pattern.strip() for pattern in _text(mirror, "mirrorOf").split(",")}
         if "!central" in patterns or not patterns & {"central", "*", "external:*"}:
             continue
@@ -101,4 +101,4 @@ def configured_url(settings_file: Path) -> str:
 def _text(element: ElementTree.Element, child: str) -> str:
     """Returns a child's text, with each `${env.NAME}` replaced as Maven does."""
     text = element.findtext(f"{{*}}{child}", "").strip()
-    return re.sub(r"\$\{env\.(\w+)\}", lambda found: os.environ.get(found[1], found[0]), text)
+    return re.sub(r"\$\{env\.(\w+)\}", lambda match: os.environ.get(match[1], match[0]), text)

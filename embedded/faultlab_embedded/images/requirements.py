@@ -1,8 +1,9 @@
-"""Installs the Python packages that a container asks for, since pods reach no package index.
+"""Installs the Python packages that a container requests, since pods cannot reach a package index.
 
-A container of an image with an `installer` asks by the variable FAULTLAB_REQUIREMENTS. It has JSON: the
-`requirements`, and pip's `variables`. The container's own `PIP_*` variables win, such as a Secret's.
-It then finds the folder in FAULTLAB_INSTALLED, or the reason why there is none in FAULTLAB_NOT_INSTALLED.
+A container whose image has an `installer` makes its request in the variable FAULTLAB_REQUIREMENTS, as JSON
+with the `requirements` and pip's `variables`. The container's own `PIP_*` variables, such as a Secret's, take
+precedence. The container then finds the packages' folder in FAULTLAB_INSTALLED, or the reason for a failure
+in FAULTLAB_NOT_INSTALLED.
 """
 
 import hashlib
@@ -26,7 +27,7 @@ _LONGEST_REASON = 600
 
 
 class Wanted(NamedTuple):
-    """One installation. Equal ones share a folder."""
+    """A container's request for packages. Equal requests share a folder."""
 
     installer: Sequence[str]
     """See `Image.installer`."""
@@ -35,18 +36,18 @@ class Wanted(NamedTuple):
 
 
 def wanted_by(installer: Sequence[str], env: Mapping[str, str]) -> Wanted | None:
-    """Returns what a container with these variables asks for; None if nothing, or nothing well formed."""
+    """Parses the package request in a container's variables. Returns None if it is absent or malformed."""
     try:
         request = json.loads(env[REQUEST])
         requirements, variables = list(map(str, request["requirements"])), {**request["variables"], **env}
     except (LookupError, ValueError, TypeError):
         return None
-    of_pip = {name: str(value) for name, value in variables.items() if name.startswith("PIP_")}
-    return Wanted(installer, requirements, of_pip) if installer and requirements else None
+    pip_variables = {name: str(value) for name, value in variables.items() if name.startswith("PIP_")}
+    return Wanted(installer, requirements, pip_variables) if installer and requirements else None
 
 
 def install(cache: Cache, wanted: Wanted, progress: Progress) -> Path:
-    """Returns the folder, which is filled unless the cache has it. Raises ImageError."""
+    """Installs the packages unless they are cached, and returns their folder. Raises ImageError."""
 
     def fill(staging: Path, _final: Path) -> None:
         progress("pip install", 0, 0)
@@ -54,7 +55,7 @@ def install(cache: Cache, wanted: Wanted, progress: Progress) -> Path:
         if "PIP_INDEX_URL" in wanted.variables:
             # An index in the user's own settings must not supply a private package's namesake.
             env |= {"PIP_EXTRA_INDEX_URL": " ", "PIP_FIND_LINKS": " ", "PIP_NO_INDEX": "0"}
-        ended = subprocess.run(
+        result = subprocess.run(
             [*wanted.installer, str(staging), *wanted.requirements],
             cwd=staging.parent,
             env=env | dict(wanted.variables),
@@ -62,8 +63,8 @@ def install(cache: Cache, wanted: Wanted, progress: Progress) -> Path:
             capture_output=True,
             timeout=_TIMEOUT_S,
         )
-        if ended.returncode:
-            reason = re.sub(r"(?<=://)\S*@", "", " ".join(ended.stderr.decode(errors="replace").split()))
+        if result.returncode:
+            reason = re.sub(r"(?<=://)\S*@", "", " ".join(result.stderr.decode(errors="replace").split()))
             raise ImageError(reason[-_LONGEST_REASON:])
 
     name = hashlib.sha256(json.dumps(wanted, sort_keys=True).encode()).hexdigest()[:32]

@@ -23,18 +23,18 @@ class Resolution(NamedTuple):
     substitution: str = ""
     """Explains why the version differs from the tag's; empty if it does not."""
     java: "Resolution | None" = None
-    """What runs the build, if it consists of jars."""
+    """The Java runtime, if the build consists of jars."""
 
     @property
     def description(self) -> str:
-        """`redis 7.2.11 from conda-forge`."""
+        """The program, version and origin, such as `redis 7.2.11 from conda-forge`."""
         origin = _ORIGINS.get(self.build.source, self.build.directory)
-        own = f"{self.program.name} {dotted(self.build.version)} from {origin}"
-        return f"{own}, on {self.java.description}" if self.java else own
+        summary = f"{self.program.name} {dotted(self.build.version)} from {origin}"
+        return f"{summary}, on {self.java.description}" if self.java else summary
 
     @property
     def builds(self) -> list[Build]:
-        """All that its containers need."""
+        """The builds that the image's containers need: the program's, and Java's if it needs Java."""
         return [self.build, self.java.build] if self.java else [self.build]
 
     @property
@@ -42,8 +42,8 @@ class Resolution(NamedTuple):
         """The directories of the build's executables."""
         if self.java:
             return self.java.directories
-        below = {"conda-forge": self.program.path, "go": ("bin",)}.get(self.build.source, ("",))
-        return [str(self.build.directory / each) for each in below]
+        subdirectories = {"conda-forge": self.program.path, "go": ("bin",)}.get(self.build.source, ("",))
+        return [str(self.build.directory / subdirectory) for subdirectory in subdirectories]
 
     def executable(self, name: str = "") -> str:
         """Returns the path of the server, or of the tool `name`. Raises ImageError."""
@@ -87,6 +87,8 @@ class Resolution(NamedTuple):
             description=self.description,
             substitution=self.substitution,
             cache_entry=str(build.directory) if build.cached else "",
-            more_cache_entries=tuple(str(each.directory) for each in self.builds[1:] if each.cached),
+            more_cache_entries=tuple(
+                str(dependency.directory) for dependency in self.builds[1:] if dependency.cached
+            ),
             mounts=mounts,
         )

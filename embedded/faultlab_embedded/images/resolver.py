@@ -35,11 +35,14 @@ class _Search:
     name: str
     program: Program
     wanted: Version
+    """The version in the tag, which may be a prefix or empty."""
     oldest: Version
+    """The version that wrote the container's data, which no older build may open."""
     builds: list[Build]
     problems: list[str] = field(default_factory=list)
 
     def best(self) -> Build | None:
+        """Returns the best usable build so far: a fitting one on the PATH, else the nearest version."""
         usable = [build for build in self.builds if build.version >= self.oldest]
         for build in usable:
             if build.source == "PATH" and self.wanted and fits(build.version, self.wanted):
@@ -48,11 +51,12 @@ class _Search:
         return next((build for build in usable if build.version == version), None)
 
     def is_satisfied(self) -> bool:
-        """Whether a build fits the tag. Only the channel knows what fits `latest`."""
+        """Returns whether a build fits the tag. Only the channel knows what fits `latest`."""
         best = self.best()
         return best is not None and bool(self.wanted) and fits(best.version, self.wanted)
 
     def is_improved_by(self, offered: Version) -> bool:
+        """Returns whether the offered version is usable, and nearer to the tag than the best build so far."""
         if not offered or offered < self.oldest:
             return False
         best = self.best()
@@ -62,12 +66,12 @@ class _Search:
         return bool(self.program.go_modules) and len(self.wanted) == 3 and self.wanted >= self.oldest
 
     def has_to_be_built(self) -> bool:
-        """Whether Go is the only source, so that even a first use is worth the minutes of a build."""
+        """Returns whether Go is the only source, so that even a first use is worth minutes of building."""
         return self.program.package is None and self.can_be_built() and not self.is_satisfied()
 
 
 class Resolver:
-    """Resolves names by the table as it was when the resolver was made. Raises ImageError throughout."""
+    """Resolves image names, using the table as it was at construction. All methods raise ImageError."""
 
     def __init__(self, settings: ImageSettings | None = None) -> None:
         self.settings = settings or ImageSettings.from_environment()
@@ -80,7 +84,9 @@ class Resolver:
         for program in self.programs:
             if any(fnmatchcase(normalize(name), normalize(f"{image}:*")) for image in program.images):
                 return program
-        patterns = [f"{image}:*" for program in self.programs for image in program.images]
+        patterns: list[str] = []
+        for program in self.programs:
+            patterns += [f"{image}:*" for image in program.images]
         known = ", ".join([*self.folders.read(), *patterns])
         raise UnknownImage(
             f'"{name}" is not in the image table, and the embedded world has no registry: '
@@ -106,11 +112,11 @@ class Resolver:
         search = self._begin(name, ())
         if self._needs_channel(search) or (search.has_to_be_built() and self._go()) or not search.best():
             return None
-        found = self._conclude(search)
-        if found.program.maven is None:
-            return found
-        java = self._present_java(found.program.maven.java)
-        return found._replace(java=java) if java else None
+        resolution = self._conclude(search)
+        if resolution.program.maven is None:
+            return resolution
+        java = self._present_java(resolution.program.maven.java)
+        return resolution._replace(java=java) if java else None
 
     def resolve(self, name: str, progress: Progress = no_progress, volumes: Sequence[str] = ()) -> Resolution:
         """Resolves an image for a container that will open the directories `volumes`.
@@ -188,16 +194,16 @@ class Resolver:
         from faultlab_embedded.images import maven  # Needed only on first use.
 
         name, version = search.program.name, nearest(pins.listings, search.wanted) or ()
-        what, prefix = f"{name} {dotted(version)}", self.cache.prefix(name, version, "maven")
+        label, prefix = f"{name} {dotted(version)}", self.cache.prefix(name, version, "maven")
 
         def install(staging: Path, _final: Path) -> None:
             url = self.settings.maven_mirror or maven.configured_url(Path.home() / ".m2" / "settings.xml")
-            maven.Repository(url).install(what, wanted, progress, staging)
+            maven.Repository(url).install(label, pinned_jars, progress, staging)
 
         try:
-            wanted = jars.read_jars(pins.listings[version])
+            pinned_jars = jars.read_jars(pins.listings[version])
             if jars.is_outdated(prefix, pins.listings[version]) and not self.cache.remove(prefix):
-                raise ImageError(f"the list of jars has changed, but a running pod still uses {what}")
+                raise ImageError(f"the list of jars has changed, but a running pod still uses {label}")
             search.builds.append(self.cache.add(name, version, "maven", install, progress))
         except ImageError as error:
             search.problems.append(str(error))
@@ -210,19 +216,23 @@ class Resolver:
         return next((Resolution(_JAVA, program, build) for build in usable), None)
 
     def _with_java(self, found: Resolution, progress: Progress) -> Resolution:
-        """Adds what runs the build's jars, if it has any. Fetches Java if the machine has none that fits."""
+        """Adds a Java runtime if the build consists of jars.
+
+        Fetches Java if the machine has none that fits.
+        """
         if found.program.maven is None:
             return found
-        oldest = found.program.maven.java
-        if java := self._present_java(oldest):
+        min_major = found.program.maven.java
+        if java := self._present_java(min_major):
             return found._replace(java=java)
-        search = self._begin(f"{_JAVA}:{oldest}", ())
+        search = self._begin(f"{_JAVA}:{min_major}", ())
         self._fetch(search, progress)
-        if java := self._present_java(oldest):
+        if java := self._present_java(min_major):
             return found._replace(java=java)
         raise ImageError(
-            f"{found.name} needs Java {oldest} or later ({_explain(search)}): install it, such as Debian's "
-            "default-jre-headless or Fedora's java-latest-openjdk-headless, and put `java` on the PATH"
+            f"{found.name} needs Java {min_major} or later ({_explain(search)}): "
+            "install it, such as Debian's default-jre-headless or Fedora's java-latest-openjdk-headless, "
+            "and put `java` on the PATH"
         )
 
     def _build(self, search: _Search, compiler: str, progress: Progress) -> None:
@@ -238,6 +248,7 @@ class Resolver:
             search.problems.append(str(error))
 
     def _conclude(self, search: _Search) -> Resolution:
+        """Returns the resolution for the best build, explaining any substitution. Raises if there is none."""
         program = search.program
         if search.best() is None:
             search.builds += installed.in_wheel(program)

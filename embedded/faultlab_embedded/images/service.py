@@ -23,8 +23,10 @@ _MAX_REQUEST_BYTES = 1 << 17
 
 
 def start(settings: ImageSettings, inherited: Iterable[int]) -> tuple[int, int]:
-    """Forks the service, which closes the descriptors `inherited`. Returns its PID and the descriptor for
-    requests. The service and all its pulls end when that descriptor is closed."""
+    """Forks the service, which closes the descriptors `inherited`. Returns (its PID, the request descriptor).
+
+    The service and all its pulls end when the request descriptor is closed.
+    """
     client, server = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with server:
         pid = _fork(partial(_serve, server, settings), (client.fileno(), *inherited))
@@ -57,7 +59,7 @@ def _serve(server: socket.socket, settings: ImageSettings) -> None:
 
 
 def _worker(request: bytes, replies: socket.socket, settings: ImageSettings) -> Callable[[], None]:
-    # Imported on the first request, and before the fork: most worlds never ask, the others ask many times.
+    # Imported on the first request, and before the fork: most worlds send none, the others send many.
     from faultlab_embedded.images.folders import builder
     from faultlab_embedded.images.image import Image
     from faultlab_embedded.images.requirements import Wanted, install
@@ -70,16 +72,16 @@ def _worker(request: bytes, replies: socket.socket, settings: ImageSettings) -> 
     def work() -> None:
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         announce_once = cache(partial(reply, pulling=True))
-        asked = json.loads(request)
+        fields = json.loads(request)
         try:
             resolver = Resolver(settings)
-            if "packages" in asked:
-                installed = install(resolver.cache, Wanted(*asked["packages"]), lambda *_: announce_once())
+            if "packages" in fields:
+                installed = install(resolver.cache, Wanted(*fields["packages"]), lambda *_: announce_once())
                 image = Image("", (), cache_entry=str(installed))
-            elif folder := resolver.folders.find(asked["name"]):
-                image = builder.build(settings, asked["name"], folder, lambda *_: announce_once()).image()
+            elif folder := resolver.folders.find(fields["name"]):
+                image = builder.build(settings, fields["name"], folder, lambda *_: announce_once()).image()
             else:
-                image = resolver.resolve(progress=lambda *_: announce_once(), **asked).image()
+                image = resolver.resolve(progress=lambda *_: announce_once(), **fields).image()
             reply(image=asdict(image))
         except ImageError as error:
             reply(error=str(error), unknown=isinstance(error, UnknownImage))

@@ -9,7 +9,10 @@ CONDA_FORGE = "https://conda.anaconda.org/conda-forge"
 
 @dataclass(frozen=True, slots=True)
 class ImageSettings:
-    """All paths are absolute, because the world runs in another working directory."""
+    """The locations of the image cache, the image table and the mirrors.
+
+    All paths are absolute, because the world runs in another working directory.
+    """
 
     cache: str
     table: str

@@ -4,13 +4,13 @@ import re
 from collections.abc import Iterable
 
 Version = tuple[int, ...]
-"""In a tag it may be a prefix (`7.2` is any 7.2.x) or empty (`latest`, `alpine`)."""
+"""A version number. In a tag it may be a prefix (`7.2` is any 7.2.x) or empty (`latest`, `alpine`)."""
 
 _DEFAULT_REGISTRIES = ("docker.io/library/", "docker.io/")
 
 
 def normalize(name: str) -> str:
-    """`docker.io/library/redis` -> `redis:latest`; a digest is ignored."""
+    """Normalizes an image name: `docker.io/library/redis` becomes `redis:latest`. A digest is dropped."""
     for prefix in _DEFAULT_REGISTRIES:
         if name.startswith(prefix):
             name = name[len(prefix) :]
@@ -25,8 +25,8 @@ def tag_of(name: str) -> str:
 
 def parse(text: str) -> Version:
     """Returns the version at the start of `text`: `v3.6.17`, `7.2-bookworm`."""
-    found = re.match(r"v?(\d{1,9}(?:\.\d{1,9}){0,5})", text)
-    return tuple(map(int, found[1].split("."))) if found else ()
+    match = re.match(r"v?(\d{1,9}(?:\.\d{1,9}){0,5})", text)
+    return tuple(map(int, match[1].split("."))) if match else ()
 
 
 def dotted(version: Version) -> str:
@@ -34,6 +34,7 @@ def dotted(version: Version) -> str:
 
 
 def fits(version: Version, wanted: Version) -> bool:
+    """Returns whether the version starts with the requested prefix, padding it with zeros."""
     return (*version, 0, 0)[: len(wanted)] == wanted
 
 
@@ -41,9 +42,9 @@ def nearest(versions: Iterable[Version], wanted: Version) -> Version | None:
     """Returns the newest version that fits, else the last release of the closest series."""
 
     def closeness(version: Version) -> tuple[int, int, Version]:
-        for index, (own, other) in enumerate(zip((*version, 0, 0), wanted, strict=False)):
-            if own != other:
-                return index, -abs(own - other), version
+        for index, (actual, expected) in enumerate(zip((*version, 0, 0), wanted, strict=False)):
+            if actual != expected:
+                return index, -abs(actual - expected), version
         return len(wanted), 0, version
 
     return max(versions, key=closeness, default=None)

@@ -7,7 +7,7 @@ from typing import Any
 
 
 def human_duration(seconds: float) -> str:
-    """`45s`, `3m12s`, `5h`, `2d3h`: as apimachinery's `duration.HumanDuration` has it."""
+    """Formats a duration like apimachinery's `duration.HumanDuration`: `45s`, `3m12s`, `5h`, `2d3h`."""
     total = int(seconds)
     if total < -1:
         return "<invalid>"
@@ -35,7 +35,7 @@ def human_duration(seconds: float) -> str:
 
 
 def since(timestamp: Any) -> str:
-    """The age of a timestamp, `<unknown>` where there is none."""
+    """Formats the time since a timestamp, or returns `<unknown>` if there is no timestamp."""
     if not timestamp:
         return "<unknown>"
     then = datetime.fromisoformat(str(timestamp).replace("Z", "+00:00"))

@@ -12,7 +12,7 @@ from faultlab_embedded.store.strategy import Object, Schema, Strategy
 
 
 class BuiltinStrategy(Strategy):
-    """A built-in kind: decoded by its schema. Kinds override `default` and `check`."""
+    """The strategy of a built-in kind, decoded by its schema. Kinds override `default` and `check`."""
 
     def __init__(self, group: str, version: str, kind: str) -> None:
         schema = schema_of(group, version, kind)
@@ -24,9 +24,9 @@ class BuiltinStrategy(Strategy):
         self._version = version
 
     def decode(self, obj: Object) -> list[str]:
-        wrong = type_error(obj, self.schema)
-        if wrong is not None:
-            raise Undecodable(self._kind, self._version, self._kind, wrong)
+        problem = type_error(obj, self.schema)
+        if problem is not None:
+            raise Undecodable(self._kind, self._version, self._kind, problem)
         unknown = prune(obj, self.schema)
         canonical(obj, self.schema)
         return unknown
@@ -37,6 +37,6 @@ class BuiltinStrategy(Strategy):
         return self.check(obj, old)
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
-        """Everything wrong with an object, status apart."""
+        """Returns the validation errors of an object, apart from its status. `old` is None on create."""
         del obj, old
         return []

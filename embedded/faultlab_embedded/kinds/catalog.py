@@ -71,7 +71,7 @@ _IN_ALL = frozenset(("pods", "services", "statefulsets", "deployments", "replica
 
 
 def builtin_catalog() -> Catalog:
-    """A catalog of every built-in resource."""
+    """Builds a catalog of all built-in resources."""
     catalog = Catalog()
     for resource in (*_core(), *_workloads(), *_others()):
         catalog.add(resource)
@@ -82,8 +82,8 @@ def _core() -> Iterator[Resource]:
     namespaces = _resource("v1", "namespaces", "Namespace", "ns", namespaced=False, status=True)
     yield replace(namespaces, collection_deletes=False)
     yield _resource("v1", "nodes", "Node", "no", namespaced=False, status=True)
-    pod_parts = ("log", "proxy", "eviction", "exec", "attach", "portforward")
-    yield _resource("v1", "pods", "Pod", "po", status=True, generation=True, subresources=pod_parts)
+    pod_subresources = ("log", "proxy", "eviction", "exec", "attach", "portforward")
+    yield _resource("v1", "pods", "Pod", "po", status=True, generation=True, subresources=pod_subresources)
     yield _resource("v1", "services", "Service", "svc", status=True, subresources=("proxy",))
     yield replace(_resource("v1", "endpoints", "Endpoints", "ep"), warning=_ENDPOINTS_WARNING)
     yield _resource("v1", "configmaps", "ConfigMap", "cm")

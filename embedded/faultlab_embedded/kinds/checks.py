@@ -1,4 +1,4 @@
-"""Small checks that several kinds share."""
+"""Field validators that several kinds share. Each returns a list of errors, empty if the field is valid."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _SMALL_LETTER = re.compile(r"[a-z]")
 
 
 def at_least(field: str, value: Any, least: int = 0) -> list[FieldError]:
-    """Checks that a number, where given, is not below `least`."""
+    """Checks that a number, if given, is not below `minimum`."""
     if value is None or value >= least:
         return []
     if least == 0:
@@ -42,7 +42,7 @@ def port_number(field: str, value: Any) -> list[FieldError]:
 
 def port_name(field: str, value: str) -> list[FieldError]:
     """Checks that a port's name is an IANA service name."""
-    wrong = {
+    violations = {
         "must be no more than 15 characters": len(value) > _MOST_OF_PORT_NAME,
         "must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)": not _PORT_CHARS.fullmatch(
             value
@@ -51,11 +51,11 @@ def port_name(field: str, value: str) -> list[FieldError]:
         "must not contain consecutive hyphens": "--" in value,
         "must not begin or end with a hyphen": value.startswith("-") or value.endswith("-"),
     }
-    return [FieldError.invalid(field, value, text) for text, found in wrong.items() if found]
+    return [FieldError.invalid(field, value, text) for text, is_violated in violations.items() if is_violated]
 
 
 def percentage(field: str, value: object, *, most: int | None = 100) -> list[FieldError]:
-    """Checks that a value is a number that is not negative, or a percentage of at most `most`."""
+    """Checks that a value is a non-negative integer, or a percentage of at most `maximum`."""
     if isinstance(value, int):
         return at_least(field, value)
     text = str(value)
@@ -71,12 +71,12 @@ def percentage(field: str, value: object, *, most: int | None = 100) -> list[Fie
 
 
 def config_keys(field: str, values: Mapping[str, Any] | None) -> list[FieldError]:
-    """Keys of ConfigMaps and Secrets."""
+    """Checks that the keys of a ConfigMap or Secret are valid."""
     text = (
         "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or "
         "'KEY_NAME',  or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')"
     )
-    errors = []
+    errors: list[FieldError] = []
     for key in values or {}:
         where = f"{field}[{key}]"
         if not _CONFIG_KEY.fullmatch(key):
@@ -90,9 +90,10 @@ def config_keys(field: str, values: Mapping[str, Any] | None) -> list[FieldError
 
 def duplicates(field: str, items: Iterable[Object], key: str) -> list[FieldError]:
     """Checks that no two items have the same `key`."""
-    errors, seen = [], set()
-    for index, item in enumerate(items):
-        value = item.get(key)
+    errors: list[FieldError] = []
+    seen: set[Any] = set()
+    for index, element in enumerate(items):
+        value = element.get(key)
         if value and value in seen:
             errors.append(FieldError.duplicate(f"{field}[{index}].{key}", value))
         seen.add(value)
@@ -105,10 +106,10 @@ def immutable(field: str, value: Any, old: Any) -> list[FieldError]:
 
 
 def selector_and_template(spec: Object, kind: str, *, required: bool = True) -> list[FieldError]:
-    """Checks that a workload's selector is there, can be read, and matches its own template.
+    """Checks that a workload's selector is present, well formed, and matches its own template.
 
-    `kind` is what Kubernetes calls it in the text about an empty selector; `required` is whether it says that
-    a missing one is, beside that it does not match.
+    `kind` is the workload's name in the error about an empty selector. With `required`, a missing selector is
+    reported as required in addition to the mismatch.
     """
     selector = spec.get("selector")
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
@@ -122,9 +123,9 @@ def selector_and_template(spec: Object, kind: str, *, required: bool = True) -> 
         text = f"empty selector is invalid for {kind}"
         errors.append(FieldError.invalid("spec.selector", selector, text))
     try:
-        fits = match_labels(selector)(labels or {}) or not any(selector.values())
+        is_matching = match_labels(selector)(labels or {}) or not any(selector.values())
     except (BadRequest, KeyError) as error:
         return [*errors, FieldError.invalid("spec.selector", selector, str(error))]
-    if not errors and not fits:
+    if not errors and not is_matching:
         errors.append(mismatch)
     return errors

@@ -20,7 +20,7 @@ Value = Callable[[Object], Any]
 
 @dataclass(frozen=True, slots=True)
 class Column:
-    """One column; `priority` 1 shows with `-o wide` only."""
+    """A Table column. A column with `priority` 1 is shown only with `-o wide`."""
 
     name: str
     value: Value
@@ -40,7 +40,7 @@ class Column:
 
 
 def custom_column(definition: Mapping[str, Any]) -> Column:
-    """A column as a CRD's additionalPrinterColumns define it."""
+    """Builds a column from an entry of a CRD's additionalPrinterColumns."""
     kind = definition["type"]
     return Column(
         definition["name"],
@@ -55,7 +55,7 @@ def custom_column(definition: Mapping[str, Any]) -> Column:
 
 
 def age_column(kind: str = "string") -> Column:
-    """AGE; custom resources call its type date."""
+    """Builds the Age column. Custom resources give it the type `date`."""
     return Column("Age", lambda obj: since(obj["metadata"].get("creationTimestamp")), type=kind)
 
 
@@ -78,6 +78,7 @@ _CONVERT: dict[str, Callable[[Any], Any]] = {
 
 
 def _path(text: str, convert: Callable[[Any], Any] = _text) -> Value:
+    """Returns a cell function that converts the first match of a JSONPath, or gives None."""
     find = compile_path(text)
 
     def value(obj: Object) -> Any:
@@ -88,16 +89,19 @@ def _path(text: str, convert: Callable[[Any], Any] = _text) -> Value:
 
 
 def _int(path: str) -> Value:
+    """Returns a cell function that reads an integer at a JSONPath, 0 by default."""
     find = compile_path(path)
     return lambda obj: int((find(obj) or [0])[0] or 0)
 
 
 def _or_none(path: str) -> Value:
+    """Returns a cell function that joins all matches of a JSONPath, or gives `<none>`."""
     find = compile_path(path)
     return lambda obj: ",".join(map(str, find(obj))) or "<none>"
 
 
 def _count(path: str) -> Value:
+    """Returns a cell function that gives the length of the collection at a JSONPath."""
     find = compile_path(path)
     return lambda obj: len((find(obj) or [()])[0] or ())
 
@@ -108,10 +112,12 @@ def _selector(obj: Object) -> str:
 
 
 def _containers(spec: Callable[[Object], Object]) -> tuple[Column, Column]:
-    def each(field: str) -> Value:
+    def join_field(field: str) -> Value:
         return lambda obj: ",".join(container[field] for container in spec(obj)["containers"])
 
-    return Column("Containers", each("name"), priority=1), Column("Images", each("image"), priority=1)
+    return Column("Containers", join_field("name"), priority=1), Column(
+        "Images", join_field("image"), priority=1
+    )
 
 
 def _template(obj: Object) -> Object:
@@ -134,16 +140,17 @@ def _plain_selector(obj: Object) -> str:
 
 
 def _endpoints(obj: Object) -> str:
-    found = [
-        f"{address['ip']}:{port['port']}" if port else address["ip"]
-        for subset in obj.get("subsets") or []
-        for port in subset.get("ports") or [None]
-        for address in subset.get("addresses") or []
-    ]
-    return _few(found, "<none>")
+    targets: list[str] = []
+    for subset in obj.get("subsets") or []:
+        for port in subset.get("ports") or [None]:
+            for address in subset.get("addresses") or []:
+                target = f"{address['ip']}:{port['port']}" if port else address["ip"]
+                targets.append(target)
+    return _few(targets, "<none>")
 
 
 def _few(found: list[str], none: str) -> str:
+    """Joins the first three values and counts the rest, or returns `placeholder` if there are none."""
     more = f" + {len(found) - 3} more..." if len(found) > 3 else ""
     return ",".join(found[:3]) + more if found else none
 
@@ -153,14 +160,19 @@ def _slice_ports(obj: Object) -> str:
 
 
 def _slice_endpoints(obj: Object) -> str:
-    found = [address for endpoint in obj.get("endpoints") or [] for address in endpoint["addresses"]]
-    return _few(found, "<unset>")
+    addresses: list[str] = []
+    for endpoint in obj.get("endpoints") or []:
+        addresses += endpoint["addresses"]
+    return _few(addresses, "<unset>")
 
 
 def _node_status(obj: Object) -> str:
-    ready = [c["status"] for c in obj.get("status", {}).get("conditions") or [] if c["type"] == "Ready"]
-    shown = "Unknown" if not ready else "Ready" if ready[0] == "True" else "NotReady"
-    return f"{shown},SchedulingDisabled" if obj.get("spec", {}).get("unschedulable") else shown
+    conditions = obj.get("status", {}).get("conditions") or []
+    ready = [condition["status"] for condition in conditions if condition["type"] == "Ready"]
+    state = "Unknown"
+    if ready:
+        state = "Ready" if ready[0] == "True" else "NotReady"
+    return f"{state},SchedulingDisabled" if obj.get("spec", {}).get("unschedulable") else state
 
 
 def _node_roles(obj: Object) -> str:
@@ -175,8 +187,8 @@ def _event_last_seen(obj: Object) -> str:
 
 
 def _event_object(obj: Object) -> str:
-    about = obj["involvedObject"]
-    return f"{about.get('kind', '').lower()}/{about.get('name', '')}"
+    involved = obj["involvedObject"]
+    return f"{involved.get('kind', '').lower()}/{involved.get('name', '')}"
 
 
 def _completions(obj: Object) -> str:
@@ -223,18 +235,20 @@ def _access_modes(obj: Object) -> str:
 
 
 def _ready_of(wanted: str, ready: str) -> Value:
-    want, have = _int(wanted), _int(ready)
-    return lambda obj: f"{have(obj)}/{want(obj)}"
+    get_desired, get_ready = _int(wanted), _int(ready)
+    return lambda obj: f"{get_ready(obj)}/{get_desired(obj)}"
 
 
 def _subjects(kind: str) -> Value:
-    """A binding's users, groups or service accounts, the last with their namespaces."""
+    """Returns a cell function that lists a binding's subjects of one kind; ServiceAccounts with namespace."""
 
     def value(obj: Object) -> str:
         subjects = [subject for subject in obj.get("subjects") or () if subject["kind"] == kind]
         return ", ".join(
-            f"{s.get('namespace', '')}/{s['name']}" if kind == "ServiceAccount" else s["name"]
-            for s in subjects
+            f"{subject.get('namespace', '')}/{subject['name']}"
+            if kind == "ServiceAccount"
+            else subject["name"]
+            for subject in subjects
         )
 
     return value

@@ -16,12 +16,15 @@ from faultlab_embedded.store.strategy import Object
 _IMMORTAL = ("default", "kube-public", "kube-system")
 MAX_DATA_BYTES = 1024 * 1024
 CLAIM_PROTECTION = "kubernetes.io/pvc-protection"
-"""The finalizer of claims: the claim-protection controller takes it away when no pod on a node uses them."""
+"""The finalizer of claims.
+
+The claim-protection controller removes it when no scheduled pod uses the claim.
+"""
 _ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
 
 
 class NamespaceStrategy(BuiltinStrategy):
-    """Active until it is deleted, then Terminating while anything is in it."""
+    """A Namespace is Active until it is deleted, then Terminating while it contains anything."""
 
     def default(self, obj: Object) -> None:
         meta = obj["metadata"]
@@ -43,7 +46,7 @@ class ServiceStrategy(BuiltinStrategy):
     """A Service that is not headless gets one address, in the family of the pods' first addresses."""
 
     allocate: Callable[[Object], str | None] | None = None
-    """Returns a free address for the Service, if there is one. The registry's maker sets it."""
+    """Returns a free address for the Service, or None. Set by the code that creates the registry."""
 
     def default(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
@@ -55,15 +58,15 @@ class ServiceStrategy(BuiltinStrategy):
                 port["targetPort"] = port.get("port")
         if kind == "ExternalName":
             return
-        asked = spec.get("clusterIP")
-        if asked:
-            spec.setdefault("clusterIPs", [asked])
+        cluster_ip = spec.get("clusterIP")
+        if cluster_ip:
+            spec.setdefault("clusterIPs", [cluster_ip])
         elif not spec.get("ports"):
-            return  # refused by `check`: only who says that the service is headless may leave ports out
-        if asked == "None" and not spec.get("selector"):
+            return  # rejected by `check`: only an explicitly headless Service may omit ports
+        if cluster_ip == "None" and not spec.get("selector"):
             spec.setdefault("ipFamilyPolicy", "RequireDualStack")
-        both = spec.setdefault("ipFamilyPolicy", "SingleStack") != "SingleStack"
-        spec.setdefault("ipFamilies", ["IPv4", "IPv6"] if both else ["IPv4"])
+        is_dual_stack = spec.setdefault("ipFamilyPolicy", "SingleStack") != "SingleStack"
+        spec.setdefault("ipFamilies", ["IPv4", "IPv6"] if is_dual_stack else ["IPv4"])
         spec.setdefault("internalTrafficPolicy", "Cluster")
 
     def prepare_create(self, obj: Object) -> None:
@@ -125,10 +128,8 @@ class ConfigMapStrategy(BuiltinStrategy):
         errors = config_keys("data", data) + config_keys("binaryData", binary)
         for key in data.keys() & binary.keys():
             errors.append(FieldError.invalid(f"data[{key}]", key, "duplicate of key present in binaryData"))
-        if (
-            sum(len(key) + len(value) for part in (data, binary) for key, value in part.items())
-            > MAX_DATA_BYTES
-        ):
+        entries = [*data.items(), *binary.items()]
+        if sum(len(key) + len(value) for key, value in entries) > MAX_DATA_BYTES:
             errors.append(FieldError.too_long("", MAX_DATA_BYTES))
         return errors + _check_frozen(obj, old, ("data", "binaryData"))
 
@@ -150,10 +151,10 @@ class SecretStrategy(BuiltinStrategy):
 
 
 def _check_frozen(obj: Object, old: Object | None, fields: tuple[str, ...]) -> list[FieldError]:
-    """An object with `immutable: true` stays as it is."""
+    """Checks that an object with `immutable: true` keeps that flag and the given fields."""
     if old is None or not old.get("immutable"):
         return []
-    errors = []
+    errors: list[FieldError] = []
     if not obj.get("immutable"):
         errors.append(FieldError.forbidden("immutable", "field is immutable when `immutable` is set"))
     changed = [field for field in fields if obj.get(field) != old.get(field)]
@@ -162,8 +163,9 @@ def _check_frozen(obj: Object, old: Object | None, fields: tuple[str, ...]) -> l
 
 
 def check_claim(spec: Object, path: str) -> list[FieldError]:
-    """Everything wrong with the spec of a claim."""
-    errors, modes = [], spec.get("accessModes") or ()
+    """Returns the validation errors of a PersistentVolumeClaim's spec."""
+    errors: list[FieldError] = []
+    modes = spec.get("accessModes") or ()
     if not modes:
         errors.append(FieldError.required(f"{path}.accessModes", "at least 1 access mode is required"))
     for mode in modes:
@@ -206,9 +208,9 @@ class PersistentVolumeClaimStrategy(BuiltinStrategy):
 
 
 def _fixed_claim(spec: Object, old: Object) -> dict[str, Any]:
-    """The part of a claim that stays; the binding is made once."""
-    free = {"resources"} | ({"volumeName", "storageClassName"} if not old.get("volumeName") else set())
-    return {key: value for key, value in spec.items() if key not in free}
+    """Returns the immutable fields of a claim's spec. Volume and class may be set until it is bound."""
+    mutable = {"resources"} | ({"volumeName", "storageClassName"} if not old.get("volumeName") else set())
+    return {key: value for key, value in spec.items() if key not in mutable}
 
 
 class EventStrategy(BuiltinStrategy):
@@ -222,9 +224,9 @@ class EventStrategy(BuiltinStrategy):
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         del old
-        about = obj.get("involvedObject") or {}
-        namespace = about.get("namespace") or "default"
+        involved = obj.get("involvedObject") or {}
+        namespace = involved.get("namespace") or "default"
         if obj["metadata"]["namespace"] != namespace:
             detail = "does not match event.namespace"
-            return [FieldError.invalid("involvedObject.namespace", about.get("namespace", ""), detail)]
+            return [FieldError.invalid("involvedObject.namespace", involved.get("namespace", ""), detail)]
         return []

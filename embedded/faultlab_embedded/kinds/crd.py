@@ -18,7 +18,7 @@ _COLUMN_TYPES = ("boolean", "date", "integer", "number", "string")
 
 
 class CrdStrategy(BuiltinStrategy):
-    """Accepted names and the Established condition are there from the first moment."""
+    """The strategy of CRDs, which get their accepted names and the Established condition on creation."""
 
     def default(self, obj: Object) -> None:
         spec = obj.get("spec") or {}
@@ -51,17 +51,19 @@ class CrdStrategy(BuiltinStrategy):
             if version.get("storage") and version.get("name") not in stored:
                 stored.append(version.get("name"))
         status["storedVersions"] = stored
-        given = [
-            c for c in status.get("conditions") or [] if c.get("type") not in ("NamesAccepted", "Established")
+        other_conditions = [
+            condition
+            for condition in status.get("conditions") or []
+            if condition.get("type") not in ("NamesAccepted", "Established")
         ]
-        known = {c["type"]: c for c in old.get("conditions") or []}
-        own = (
+        previous = {condition["type"]: condition for condition in old.get("conditions") or []}
+        managed = (
             ("NamesAccepted", "NoConflicts", "no conflicts found"),
             ("Established", "InitialNamesAccepted", "the initial names have been accepted"),
         )
         status["conditions"] = [
-            known.get(kind) or _condition(kind, why, text) for kind, why, text in own
-        ] + given
+            previous.get(kind) or _condition(kind, reason, message) for kind, reason, message in managed
+        ] + other_conditions
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         spec = obj.get("spec") or {}
@@ -94,20 +96,20 @@ def _condition(kind: str, reason: str, message: str) -> Object:
 
 
 def _check_names(obj: Object, spec: Object) -> list[FieldError]:
-    given = spec.get("names") or {}
-    missing = [field for field in ("plural", "kind") if not given.get(field)]
+    kind_names = spec.get("names") or {}
+    missing = [field for field in ("plural", "kind") if not kind_names.get(field)]
     errors = [FieldError.required(f"spec.names.{field}") for field in missing]
     if not spec.get("group"):
         errors.append(FieldError.required("spec.group"))
     elif "." not in spec["group"]:
         detail = "should be a domain with at least one dot"
         errors.append(FieldError.invalid("spec.group", spec["group"], detail))
-    if given.get("plural"):
-        errors += names.label("spec.names.plural", given["plural"])
+    if kind_names.get("plural"):
+        errors += names.label("spec.names.plural", kind_names["plural"])
     if errors:
         return errors
-    wanted = f"{given['plural']}.{spec['group']}"
-    if obj["metadata"]["name"] != wanted:
+    expected_name = f"{kind_names['plural']}.{spec['group']}"
+    if obj["metadata"]["name"] != expected_name:
         detail = 'must be spec.names.plural+"."+spec.group'
         errors.append(FieldError.invalid("metadata.name", obj["metadata"]["name"], detail))
     return errors
@@ -117,13 +119,17 @@ def _check_versions(versions: list[Any]) -> list[FieldError]:
     errors: list[FieldError] = []
     if not versions:
         errors.append(FieldError.required("spec.versions", "must have at least one version"))
-    storing = [version for version in versions if version.get("storage")]
-    if versions and len(storing) != 1:
+    storage_versions = [version for version in versions if version.get("storage")]
+    if versions and len(storage_versions) != 1:
         detail = "must have exactly one version marked as storage version"
-        errors.append(FieldError.invalid("spec.versions", [v.get("name") for v in versions], detail))
+        errors.append(
+            FieldError.invalid("spec.versions", [version.get("name") for version in versions], detail)
+        )
     if versions and not any(version.get("served") for version in versions):
         errors.append(
-            FieldError.invalid("spec.versions", [v.get("name") for v in versions], "must serve a version")
+            FieldError.invalid(
+                "spec.versions", [version.get("name") for version in versions], "must serve a version"
+            )
         )
     for index, version in enumerate(versions):
         if not version.get("name"):
@@ -143,8 +149,10 @@ def _check_versions(versions: list[Any]) -> list[FieldError]:
 
 
 def _path_of(part: str, versions: list[Any], index: int, shared: str) -> str:
-    """Returns the field path reported for a part of a version: what all versions have in common, Kubernetes
-    moves up."""
+    """Returns the field path to report for a field of the version at `index`.
+
+    If all versions have the same value, Kubernetes reports it at the top level, as `spec.SHARED`.
+    """
     alike = all(version.get(part) == versions[0].get(part) for version in versions)
     return f"spec.{shared}" if alike else f"spec.versions[{index}].{part}"
 

@@ -19,11 +19,11 @@ class EventView:
     """Converts Events between core/v1 (stored) and events.k8s.io/v1 (served)."""
 
     def outgoing(self, obj: Object) -> Object:
-        """A core event as events.k8s.io/v1 shows it."""
-        shown = {_RENAMED.get(key, key): value for key, value in obj.items()}
-        return {**shown, "apiVersion": "events.k8s.io/v1"}
+        """Converts a stored core/v1 Event to events.k8s.io/v1."""
+        renamed = {_RENAMED.get(key, key): value for key, value in obj.items()}
+        return {**renamed, "apiVersion": "events.k8s.io/v1"}
 
     def incoming(self, obj: Object) -> Object:
-        """An event of events.k8s.io/v1 as core/v1 stores it."""
-        stored = {new: old for old, new in _RENAMED.items()}
-        return {**{stored.get(key, key): value for key, value in obj.items()}, "apiVersion": "v1"}
+        """Converts an events.k8s.io/v1 Event to core/v1, for storage."""
+        stored_names = {new: old for old, new in _RENAMED.items()}
+        return {**{stored_names.get(key, key): value for key, value in obj.items()}, "apiVersion": "v1"}

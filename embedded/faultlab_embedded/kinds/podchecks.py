@@ -1,5 +1,4 @@
-"""Validates pod specs. Source: kubernetes `pkg/apis/core/validation`, the parts that catch
-mistakes."""
+"""Validates pod specs, following the checks of Kubernetes' `pkg/apis/core/validation` that catch mistakes."""
 
 from __future__ import annotations
 
@@ -29,18 +28,18 @@ _HANDLERS = ("exec", "grpc", "httpGet", "tcpSocket")
 
 
 def check_spec(spec: Object | None, path: str, *, claims: Iterable[str] = ()) -> list[FieldError]:
-    """Everything wrong with a pod's spec. `claims`: volumes that a StatefulSet adds from its templates."""
+    """Returns the validation errors of a pod spec. `claims` are the volumes that a StatefulSet adds."""
     if spec is None:
         return [FieldError.required(path)]
     volumes = spec.get("volumes") or []
     errors = _check_volumes(volumes, f"{path}.volumes")
-    known = {volume.get("name") for volume in volumes} | set(claims)
+    volume_names = {volume.get("name") for volume in volumes} | set(claims)
     if not spec.get("containers"):
         errors.append(FieldError.required(f"{path}.containers"))
-    taken: set[str] = set()
-    for listed in ("containers", "initContainers"):
-        for index, container in enumerate(spec.get(listed) or ()):
-            errors += _check_container(container, f"{path}.{listed}[{index}]", known, taken)
+    used_names: set[str] = set()
+    for list_name in ("containers", "initContainers"):
+        for index, container in enumerate(spec.get(list_name) or ()):
+            errors += _check_container(container, f"{path}.{list_name}[{index}]", volume_names, used_names)
     errors += one_of(f"{path}.restartPolicy", spec.get("restartPolicy"), RESTART_POLICIES)
     policies = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
     errors += one_of(f"{path}.dnsPolicy", spec.get("dnsPolicy"), policies)
@@ -61,9 +60,9 @@ def check_spec(spec: Object | None, path: str, *, claims: Iterable[str] = ()) ->
 def check_template(
     template: Object | None, policies: Sequence[str], *, claims: Iterable[str] = (), endless: str = ""
 ) -> list[FieldError]:
-    """Everything wrong with `spec.template`, whose pods may restart only as `policies` say.
+    """Returns the validation errors of `spec.template`, whose restartPolicy must be one of `policies`.
 
-    `endless`: the name of a kind whose pods may have no deadline.
+    If `no_deadline_kind` is set, activeDeadlineSeconds is forbidden, and the error names that kind.
     """
     path = "spec.template"
     if not template:
@@ -98,8 +97,8 @@ def _check_container(container: Object, path: str, volumes: set[Any], taken: set
         errors.append(
             FieldError.invalid(f"{path}.image", image, "must not have leading or trailing whitespace")
         )
-    pulls = ("Always", "IfNotPresent", "Never")
-    errors += one_of(f"{path}.imagePullPolicy", container.get("imagePullPolicy"), pulls)
+    pull_policies = ("Always", "IfNotPresent", "Never")
+    errors += one_of(f"{path}.imagePullPolicy", container.get("imagePullPolicy"), pull_policies)
     errors += _check_ports(container.get("ports") or [], f"{path}.ports")
     errors += _check_env(container.get("env") or [], f"{path}.env")
     errors += _check_mounts(container.get("volumeMounts") or [], f"{path}.volumeMounts", volumes)
@@ -129,7 +128,7 @@ def _check_ports(ports: list[Object], path: str) -> list[FieldError]:
 
 
 def _check_env(variables: list[Object], path: str) -> list[FieldError]:
-    errors = []
+    errors: list[FieldError] = []
     for index, variable in enumerate(variables):
         where = f"{path}[{index}]"
         if not variable.get("name"):
@@ -156,19 +155,20 @@ def _check_env(variables: list[Object], path: str) -> list[FieldError]:
 
 
 def _check_mounts(mounts: list[Object], path: str, volumes: set[Any]) -> list[FieldError]:
-    errors, places = [], set()
+    errors: list[FieldError] = []
+    mount_paths: set[str | None] = set()
     for index, mount in enumerate(mounts):
         where = f"{path}[{index}]"
         if not mount.get("name"):
             errors.append(FieldError.required(f"{where}.name"))
         if mount.get("name", "") not in volumes:
             errors.append(FieldError.not_found(f"{where}.name", mount.get("name", "")))
-        place = mount.get("mountPath")
-        if not place:
+        mount_path = mount.get("mountPath")
+        if not mount_path:
             errors.append(FieldError.required(f"{where}.mountPath"))
-        elif place in places:
-            errors.append(FieldError.invalid(f"{where}.mountPath", place, "must be unique"))
-        places.add(place)
+        elif mount_path in mount_paths:
+            errors.append(FieldError.invalid(f"{where}.mountPath", mount_path, "must be unique"))
+        mount_paths.add(mount_path)
     return errors
 
 
@@ -201,19 +201,19 @@ def check_resources(resources: Object, path: str) -> list[FieldError]:
     """Checks that quantities are valid and not negative, and that requests are within limits."""
     errors: list[FieldError] = []
     values: dict[tuple[str, str], Any] = {}
-    for listed in ("limits", "requests"):
-        for name, text in (resources.get(listed) or {}).items():
-            where = f"{path}.{listed}[{name}]"
+    for section in ("limits", "requests"):
+        for name, text in (resources.get(section) or {}).items():
+            where = f"{path}.{section}[{name}]"
             try:
-                value = values[listed, name] = quantity.parse(text)
+                value = values[section, name] = quantity.parse(text)
             except ValueError as error:
                 errors.append(FieldError.invalid(where, text, str(error)))
                 continue
             if value < 0:
                 errors.append(FieldError.invalid(where, text, "must be greater than or equal to 0"))
-    for (listed, name), value in values.items():
+    for (section, name), value in values.items():
         limit = values.get(("limits", name))
-        if listed == "requests" and limit is not None and value > limit:
+        if section == "requests" and limit is not None and value > limit:
             detail = f"must be less than or equal to {name} limit of {resources['limits'][name]}"
             errors.append(FieldError.invalid(f"{path}.requests", resources["requests"][name], detail))
     return errors

@@ -16,20 +16,20 @@ _ENDS = {
 
 
 def pod_ready(obj: Object) -> str:
-    """Ready containers out of all; sidecars count."""
+    """Formats the READY column: ready containers out of all containers, including sidecars."""
     sidecars = [status for status in _sidecars(obj) if status.get("started")]
     ready = sum(bool(status.get("ready")) for status in (*sidecars, *_containers(obj)))
     return f"{ready}/{len(lasting_containers(obj['spec']))}"
 
 
 def pod_status(obj: Object) -> str:
-    """The pod's phase, or what is more telling: a container's waiting or termination reason."""
+    """Formats the STATUS column: a container's waiting or termination reason, else the pod's phase."""
     status = obj.get("status", {})
     reason = status.get("reason") or status.get("phase") or "Unknown"
     if _condition(obj, "PodScheduled").get("reason") == "SchedulingGated":
         reason = "SchedulingGated"
-    if begun := _initializing(obj):
-        reason = _init_reason(begun, len(obj["spec"].get("initContainers") or []))
+    if init_statuses := _initializing(obj):
+        reason = _init_reason(init_statuses, len(obj["spec"].get("initContainers") or []))
     running = False
     for container in reversed(_containers(obj)):
         state = container.get("state", {})
@@ -47,16 +47,18 @@ def pod_status(obj: Object) -> str:
 
 
 def pod_restarts(obj: Object) -> str:
-    """Formats the restart count and the time of the last restart: the init containers' until the pod is
-    initialized, then those of containers and sidecars."""
+    """Formats the RESTARTS column: the restart count and the age of the last restart.
+
+    It counts the init containers until the pod is initialized, and then the containers and sidecars.
+    """
     statuses = [*_sidecars(obj), *_containers(obj)] if _is_initialized(obj) else _initializing(obj)
     count = sum(status.get("restartCount", 0) for status in statuses)
-    ends = [
+    finish_times = [
         status["lastState"]["terminated"]["finishedAt"]
         for status in statuses
         if status.get("lastState", {}).get("terminated", {}).get("finishedAt")
     ]
-    return f"{count} ({since(max(ends))} ago)" if count and ends else str(count)
+    return f"{count} ({since(max(finish_times))} ago)" if count and finish_times else str(count)
 
 
 def row_conditions(obj: Object) -> list[Object]:
@@ -72,13 +74,18 @@ def _condition(obj: Object, kind: str) -> Object:
 
 
 def _sidecar_names(obj: Object) -> set[str]:
-    return {each["name"] for each in obj["spec"].get("initContainers") or [] if is_sidecar(each)}
+    return {
+        container["name"] for container in obj["spec"].get("initContainers") or [] if is_sidecar(container)
+    }
 
 
 def _initializing(obj: Object) -> list[Object]:
-    """The init containers up to the first that has neither succeeded nor started as a sidecar; none where
-    there is no such."""
-    seen, sidecars = [], _sidecar_names(obj)
+    """Returns the init container statuses up to and including the first unfinished one.
+
+    A sidecar counts as finished once it has started. Returns [] if all have finished.
+    """
+    seen: list[Object] = []
+    sidecars = _sidecar_names(obj)
     for container in obj.get("status", {}).get("initContainerStatuses") or []:
         seen.append(container)
         succeeded = container.get("state", {}).get("terminated", {}).get("exitCode") == 0
@@ -92,13 +99,13 @@ def _is_initialized(obj: Object) -> bool:
 
 
 def _sidecars(obj: Object) -> list[Object]:
-    """The statuses of the sidecars, up to the init container at which kubectl's printer stops."""
+    """Returns the sidecars' statuses, up to the init container at which kubectl's printer stops."""
     statuses = _initializing(obj) or obj.get("status", {}).get("initContainerStatuses") or []
     return [status for status in statuses if status["name"] in _sidecar_names(obj)]
 
 
 def _containers(obj: Object) -> list[Object]:
-    """The statuses of the containers, which are not shown before the pod is initialized."""
+    """Returns the containers' statuses, or [] until the pod is initialized."""
     return (obj.get("status", {}).get("containerStatuses") or []) if _is_initialized(obj) else []
 
 

@@ -1,6 +1,6 @@
-"""Checks of the smaller parts of a pod's spec: references in env, files of volumes, tolerations, hooks.
+"""Validates the smaller fields of a pod spec: env sources, volume files, tolerations and hooks.
 
-Source: kubernetes `pkg/apis/core/validation`.
+Source: Kubernetes' `pkg/apis/core/validation`.
 """
 
 from __future__ import annotations
@@ -19,8 +19,13 @@ _ENV_FIELDS = re.compile(
     r"metadata\.(name|namespace|uid)|metadata\.(labels|annotations)\['[^']+'\]|"
     r"spec\.(nodeName|serviceAccountName)|status\.(hostIPs?|podIPs?)"
 )
-_ENV_RESOURCES = tuple(
-    f"{listed}.{name}" for listed in ("limits", "requests") for name in ("cpu", "ephemeral-storage", "memory")
+_ENV_RESOURCES = (
+    "limits.cpu",
+    "limits.ephemeral-storage",
+    "limits.memory",
+    "requests.cpu",
+    "requests.ephemeral-storage",
+    "requests.memory",
 )
 _RESOURCES = ("cpu", "memory", "ephemeral-storage")
 _FILES = ("configMap", "secret", "projected", "downwardAPI")
@@ -53,8 +58,8 @@ def check_source(source: Object, path: str) -> list[FieldError]:
 
 
 def check_hooks(container: Object, path: str) -> list[FieldError]:
-    """Checks that lifecycle hooks and exec probes specify an action."""
-    errors = []
+    """Validates a container's lifecycle hooks, terminationMessagePolicy, and user and group ids."""
+    errors: list[FieldError] = []
     for hook in ("postStart", "preStop"):
         handler = (container.get("lifecycle") or {}).get(hook)
         if handler is not None:
@@ -77,7 +82,7 @@ def check_exec(handler: Object, path: str) -> list[FieldError]:
 
 def check_ids(context: Object, path: str) -> list[FieldError]:
     """Checks that user and group ids are in range."""
-    errors = []
+    errors: list[FieldError] = []
     for field in ("fsGroup", "runAsUser", "runAsGroup"):
         value = context.get(field)
         if value is not None and not 0 <= value <= _MOST_ID:
@@ -88,12 +93,12 @@ def check_ids(context: Object, path: str) -> list[FieldError]:
 
 def check_resource_names(resources: Object, path: str) -> list[FieldError]:
     """Validates the resource names in a container's limits and requests."""
-    errors = []
-    for listed in ("limits", "requests"):
-        for name in resources.get(listed) or {}:
+    errors: list[FieldError] = []
+    for section in ("limits", "requests"):
+        for name in resources.get(section) or {}:
             if name in _RESOURCES or name.startswith("hugepages-"):
                 continue
-            where = f"{path}.{listed}[{name}]"
+            where = f"{path}.{section}[{name}]"
             if "/" in name:
                 errors += names.qualified(where, name)
                 continue
@@ -117,8 +122,8 @@ def check_files(volume: Object, path: str) -> list[FieldError]:
             text = "must be a number between 0 and 0777 (octal), both inclusive"
             errors.append(FieldError.invalid(f"{path}.{kind}.defaultMode", mode, text))
         if kind in ("configMap", "secret"):
-            for index, item in enumerate(source.get("items") or ()):
-                errors += _check_item(item, f"{path}.{kind}.items[{index}]")
+            for index, key_to_path in enumerate(source.get("items") or ()):
+                errors += _check_item(key_to_path, f"{path}.{kind}.items[{index}]")
     limit = (volume.get("emptyDir") or {}).get("sizeLimit")
     if limit is not None and quantity.parse(limit) < 0:
         text = "SizeLimit field must be a valid resource quantity"
@@ -128,19 +133,19 @@ def check_files(volume: Object, path: str) -> list[FieldError]:
 
 def _check_item(item: Object, path: str) -> list[FieldError]:
     errors = [] if item.get("key") else [FieldError.required(f"{path}.key")]
-    place = str(item.get("path", ""))
-    if not place:
+    file_path = str(item.get("path", ""))
+    if not file_path:
         errors.append(FieldError.required(f"{path}.path"))
-    elif place.startswith("/"):
-        errors.append(FieldError.invalid(f"{path}.path", place, "must be a relative path"))
-    elif ".." in place.split("/"):
-        errors.append(FieldError.invalid(f"{path}.path", place, "must not contain '..'"))
+    elif file_path.startswith("/"):
+        errors.append(FieldError.invalid(f"{path}.path", file_path, "must be a relative path"))
+    elif ".." in file_path.split("/"):
+        errors.append(FieldError.invalid(f"{path}.path", file_path, "must not contain '..'"))
     return errors
 
 
 def check_tolerations(tolerations: list[Object], path: str) -> list[FieldError]:
     """Validates tolerations."""
-    errors = []
+    errors: list[FieldError] = []
     for index, toleration in enumerate(tolerations):
         where, effect = f"{path}[{index}]", toleration.get("effect", "")
         operator, value = toleration.get("operator") or "Equal", toleration.get("value")

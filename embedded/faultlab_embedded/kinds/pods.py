@@ -1,4 +1,4 @@
-"""Pods."""
+"""The defaults and validation of Pods."""
 
 from __future__ import annotations
 
@@ -27,8 +27,10 @@ _GATED = {
 
 
 class PodStrategy(BuiltinStrategy):
-    """Pods start Pending and say their quality of service; afterwards only images and little else may
-    change."""
+    """A Pod starts Pending, with its QoS class set.
+
+    Afterwards only its images and a few fields may change.
+    """
 
     def default(self, obj: Object) -> None:
         spec = obj.setdefault("spec", {})
@@ -50,7 +52,9 @@ class PodStrategy(BuiltinStrategy):
             obj["status"]["conditions"] = [{**_GATED, "lastTransitionTime": now_rfc3339()}]
 
     def counts_as_spec(self, obj: Object) -> Object:
-        """A cluster binds a pod through a subresource, which leaves its generation alone."""
+        """Returns the spec without nodeName: a cluster binds pods by a subresource, which keeps the
+        generation.
+        """
         return {**obj["spec"], "nodeName": None}
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
@@ -65,8 +69,9 @@ class PodStrategy(BuiltinStrategy):
 
 
 def _check_gates(spec: Object, old: Object | None) -> list[FieldError]:
-    """Scheduling gates can only be removed, and a pod gets no node while it has one."""
-    gates, errors = spec.get("schedulingGates") or [], []
+    """Checks that scheduling gates are only removed, and that a gated pod has no node."""
+    gates = spec.get("schedulingGates") or []
+    errors: list[FieldError] = []
     if gates and spec.get("nodeName"):
         detail = "cannot be set until all schedulingGates have been cleared"
         errors.append(FieldError.forbidden("spec.nodeName", detail))
@@ -78,12 +83,11 @@ def _check_gates(spec: Object, old: Object | None) -> list[FieldError]:
 
 
 def _tolerate_trouble(spec: Object) -> None:
-    """Stay for five minutes on a node that is not ready or unreachable, as DefaultTolerationSeconds has
-    it."""
+    """Adds five-minute tolerations for not-ready and unreachable nodes, like DefaultTolerationSeconds."""
     tolerations = spec.setdefault("tolerations", [])
     for name in ("not-ready", "unreachable"):
         key = f"node.kubernetes.io/{name}"
-        if not any(_tolerates(known, key) for known in tolerations):
+        if not any(_tolerates(toleration, key) for toleration in tolerations):
             tolerations.append(
                 {"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
             )
@@ -94,27 +98,32 @@ def _tolerates(toleration: Object, key: str) -> bool:
 
 
 def _fixed(spec: Object, old: Object) -> Object:
-    """The part of a spec that may not change. A node is set once, by the scheduler."""
-    open_fields = {"activeDeadlineSeconds", "tolerations", "terminationGracePeriodSeconds", "schedulingGates"}
+    """Returns the immutable fields of a pod spec. nodeName may be set once, by the scheduler."""
+    mutable_fields = {
+        "activeDeadlineSeconds",
+        "tolerations",
+        "terminationGracePeriodSeconds",
+        "schedulingGates",
+    }
     if not old.get("nodeName"):
-        open_fields.add("nodeName")
-    if old.get("schedulingGates"):  # Whoever holds a pod back may still say where it goes.
-        open_fields |= {"nodeSelector", "affinity"}
-    fixed: dict[str, Any] = {key: value for key, value in spec.items() if key not in open_fields}
-    for listed in ("containers", "initContainers"):
-        if listed in spec:
-            fixed[listed] = [{**container, "image": ""} for container in spec[listed]]
+        mutable_fields.add("nodeName")
+    if old.get("schedulingGates"):  # The placement of a gated pod may still change.
+        mutable_fields |= {"nodeSelector", "affinity"}
+    fixed: dict[str, Any] = {key: value for key, value in spec.items() if key not in mutable_fields}
+    for list_name in ("containers", "initContainers"):
+        if list_name in spec:
+            fixed[list_name] = [{**container, "image": ""} for container in spec[list_name]]
     return fixed
 
 
 def quality_of_service(spec: Object) -> str:
-    """Guaranteed, Burstable or BestEffort."""
+    """Returns a pod spec's QoS class: Guaranteed, Burstable or BestEffort."""
     containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
     resources = [container.get("resources") or {} for container in containers]
-    if not any(entry.get("limits") or entry.get("requests") for entry in resources):
+    if not any(requirements.get("limits") or requirements.get("requests") for requirements in resources):
         return "BestEffort"
-    for entry in resources:
-        limits = entry.get("limits") or {}
-        if not {"cpu", "memory"} <= set(limits) or (entry.get("requests") or limits) != limits:
+    for requirements in resources:
+        limits = requirements.get("limits") or {}
+        if not {"cpu", "memory"} <= set(limits) or (requirements.get("requests") or limits) != limits:
             return "Burstable"
     return "Guaranteed"

@@ -15,17 +15,17 @@ _WITH_MODE = ("configMap", "secret", "projected", "downwardAPI")
 
 
 def is_sidecar(init_container: Mapping[str, Any]) -> bool:
-    """Whether an init container is a native sidecar, which keeps running beside the pod's containers."""
+    """Returns whether an init container is a native sidecar, which keeps running beside the others."""
     return init_container.get("restartPolicy") == "Always"
 
 
 def lasting_containers(spec: Mapping[str, Any]) -> list[Object]:
-    """The containers and then the sidecars: all that can serve a port."""
+    """Returns the containers and then the sidecars: all containers that can serve a port."""
     return [*spec["containers"], *filter(is_sidecar, spec.get("initContainers") or ())]
 
 
 def set_defaults(spec: Object) -> None:
-    """Fill in a pod's spec, in place."""
+    """Fills in the defaults of a pod spec, in place."""
     spec.setdefault("restartPolicy", "Always")
     spec.setdefault("dnsPolicy", "ClusterFirst")
     spec.setdefault("schedulerName", "default-scheduler")
@@ -35,17 +35,17 @@ def set_defaults(spec: Object) -> None:
     spec.setdefault("securityContext", {})
     if account := spec.get("serviceAccountName") or spec.get("serviceAccount"):
         spec["serviceAccountName"] = spec["serviceAccount"] = account
-    for listed in CONTAINER_LISTS:
-        for container in spec.get(listed) or ():
+    for list_name in CONTAINER_LISTS:
+        for container in spec.get(list_name) or ():
             _container(container, host_network=bool(spec.get("hostNetwork")))
     for volume in spec.get("volumes") or ():
         _volume(volume)
 
 
 def requests_from_limits(spec: Object) -> None:
-    """A container with a limit and no request of something requests the limit, in place. Of pods only."""
-    for listed in CONTAINER_LISTS:
-        for container in spec.get(listed) or ():
+    """Defaults each missing resource request to its limit, in place. Applies to Pods, not to templates."""
+    for list_name in CONTAINER_LISTS:
+        for container in spec.get(list_name) or ():
             resources = container["resources"]
             for name, limit in (resources.get("limits") or {}).items():
                 resources.setdefault("requests", {}).setdefault(name, limit)
@@ -54,8 +54,8 @@ def requests_from_limits(spec: Object) -> None:
 def _container(container: Object, *, host_network: bool) -> None:
     image = str(container.get("image", ""))
     tag = image.rpartition("/")[2].partition("@")[0].partition(":")[2]
-    newest = tag in ("", "latest") and "@" not in image
-    container.setdefault("imagePullPolicy", "Always" if newest else "IfNotPresent")
+    is_latest = tag in ("", "latest") and "@" not in image
+    container.setdefault("imagePullPolicy", "Always" if is_latest else "IfNotPresent")
     container.setdefault("terminationMessagePath", "/dev/termination-log")
     container.setdefault("terminationMessagePolicy", "File")
     container.setdefault("resources", {})
@@ -97,13 +97,13 @@ def _volume(volume: Object) -> None:
             volume[name].setdefault("defaultMode", FILE_MODE)
     if "hostPath" in volume:
         volume["hostPath"].setdefault("type", "")
-    for item in (volume.get("downwardAPI") or {}).get("items") or ():
-        _source(item)
+    for file in (volume.get("downwardAPI") or {}).get("items") or ():
+        _source(file)
     for source in (volume.get("projected") or {}).get("sources") or ():
         if "serviceAccountToken" in source:
             source["serviceAccountToken"].setdefault("expirationSeconds", 3600)
-        for item in (source.get("downwardAPI") or {}).get("items") or ():
-            _source(item)
+        for file in (source.get("downwardAPI") or {}).get("items") or ():
+            _source(file)
 
 
 def _source(source: dict[str, Any]) -> None:
@@ -114,14 +114,16 @@ def _source(source: dict[str, Any]) -> None:
 
 
 def service_port(port: Mapping[str, Any], pod: Mapping[str, Any]) -> dict[str, Any] | None:
-    """Resolves a Service's port on the pod; None where it names one that the pod has not."""
+    """Resolves a Service port's targetPort on a pod. Returns None if the pod has no port of that name."""
     target, protocol = port.get("targetPort") or port["port"], port.get("protocol", "TCP")
     if isinstance(target, str):
-        held = [held for each in lasting_containers(pod["spec"]) for held in each.get("ports") or ()]
+        container_ports: list[Object] = []
+        for container in lasting_containers(pod["spec"]):
+            container_ports += container.get("ports") or ()
         named = [
-            held["containerPort"]
-            for held in held
-            if held.get("name") == target and held.get("protocol", "TCP") == protocol
+            declared["containerPort"]
+            for declared in container_ports
+            if declared.get("name") == target and declared.get("protocol", "TCP") == protocol
         ]
         if not named:
             return None

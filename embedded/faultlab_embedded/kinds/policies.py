@@ -15,7 +15,7 @@ _BUDGET = {
     "MaxUnavailable": "maxUnavailable",
     "UnhealthyPodEvictionPolicy": "unhealthyPodEvictionPolicy",
 }
-"""Fields as Go names them, in its order, for errors that show the whole."""
+"""A budget's fields by their Go names, in Go's order, for errors that print the whole spec."""
 _ROLE_REFERENCE = {"APIGroup": "apiGroup", "Kind": "kind", "Name": "name"}
 
 
@@ -31,13 +31,13 @@ class DisruptionBudgetStrategy(BuiltinStrategy):
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         del old
         spec = obj["spec"]
-        both = {key: spec[key] for key in ("minAvailable", "maxUnavailable") if key in spec}
-        errors = []
-        if len(both) == 2:
+        limits = {key: spec[key] for key in ("minAvailable", "maxUnavailable") if key in spec}
+        errors: list[FieldError] = []
+        if len(limits) == 2:
             detail = "minAvailable and maxUnavailable cannot be both set"
-            shown = {name: spec.get(field) for name, field in _BUDGET.items()}
-            errors.append(FieldError.invalid("spec", shown, detail))
-        for key, value in both.items():
+            go_value = {name: spec.get(field) for name, field in _BUDGET.items()}
+            errors.append(FieldError.invalid("spec", go_value, detail))
+        for key, value in limits.items():
             errors += percentage(f"spec.{key}", value)
         labels = (spec.get("selector") or {}).get("matchLabels")
         errors += names.label_errors("spec.selector.matchLabels", labels)
@@ -55,7 +55,7 @@ class LeaseStrategy(BuiltinStrategy):
         del old
         spec = obj.get("spec") or {}
         seconds = spec.get("leaseDurationSeconds")
-        errors = []
+        errors: list[FieldError] = []
         if seconds is not None and seconds <= 0:
             errors.append(FieldError.invalid("spec.leaseDurationSeconds", seconds, "must be greater than 0"))
         return errors + at_least("spec.leaseTransitions", spec.get("leaseTransitions"))
@@ -69,7 +69,7 @@ class RoleStrategy(BuiltinStrategy):
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         del old
-        errors = []
+        errors: list[FieldError] = []
         for index, rule in enumerate(obj.get("rules") or ()):
             if not rule.get("verbs"):
                 errors.append(
@@ -106,8 +106,8 @@ class RoleBindingStrategy(BuiltinStrategy):
             if not subject.get("name"):
                 errors.append(FieldError.required(f"{path}.name"))
         if old is not None and role != old.get("roleRef"):
-            shown = {name: role.get(field, "") for name, field in _ROLE_REFERENCE.items()}
-            errors.append(FieldError.invalid("roleRef", shown, "cannot change roleRef"))
+            go_value = {name: role.get(field, "") for name, field in _ROLE_REFERENCE.items()}
+            errors.append(FieldError.invalid("roleRef", go_value, "cannot change roleRef"))
         return errors
 
 

@@ -33,8 +33,7 @@ def _template_defaults(spec: Object) -> None:
 
 
 class _Workload(BuiltinStrategy):
-    """The parts common to all workloads: a template, a selector that fits it and stays, replicas that are not
-    negative."""
+    """The shared strategy of workloads: a template, an immutable matching selector, non-negative replicas."""
 
     keeps_selector = True
     selector_required = True
@@ -53,7 +52,7 @@ class _Workload(BuiltinStrategy):
         self.default_spec(spec)
 
     def default_spec(self, spec: Object) -> None:
-        """The kind's own defaults, in place."""
+        """Fills in the kind's own defaults, in place."""
 
     def check(self, obj: Object, old: Object | None) -> list[FieldError]:
         spec = obj["spec"]
@@ -97,7 +96,8 @@ class StatefulSetStrategy(_Workload):
             claim.setdefault("status", {}).setdefault("phase", "Pending")
 
     def check_spec(self, spec: Object) -> list[FieldError]:
-        policy, errors = spec["podManagementPolicy"], []
+        policy = spec["podManagementPolicy"]
+        errors: list[FieldError] = []
         if policy not in ("OrderedReady", "Parallel"):
             text = "must be 'OrderedReady' or 'Parallel'"
             errors.append(FieldError.invalid("spec.podManagementPolicy", policy, text))
@@ -108,9 +108,9 @@ class StatefulSetStrategy(_Workload):
         errors += at_least("spec.ordinals.start", (spec.get("ordinals") or {}).get("start"))
         if spec.get("serviceName"):
             errors += names.label("spec.serviceName", spec["serviceName"])
-        given = len(spec["template"]["spec"].get("volumes") or ())
+        volume_count = len(spec["template"]["spec"].get("volumes") or ())
         for index, claim in enumerate(spec.get("volumeClaimTemplates") or ()):
-            volume = f"spec.template.spec.volumes[{given + index}].name"
+            volume = f"spec.template.spec.volumes[{volume_count + index}].name"
             name = (claim.get("metadata") or {}).get("name")
             errors += names.label(volume, name) if name else [FieldError.required(volume)]
             errors += check_claim(claim["spec"], f"spec.volumeClaimTemplates[{index}].spec")
@@ -125,8 +125,7 @@ class StatefulSetStrategy(_Workload):
         errors = super().check(obj, old)
         if old is None:
             return errors
-        fixed = [{k: v for k, v in x["spec"].items() if k not in _STATEFUL_SET_CHANGES} for x in (obj, old)]
-        if fixed[0] != fixed[1]:
+        if _get_immutable_set_fields(obj) != _get_immutable_set_fields(old):
             detail = (
                 "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', "
                 "'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and "
@@ -136,29 +135,33 @@ class StatefulSetStrategy(_Workload):
         return errors
 
 
+def _get_immutable_set_fields(stateful_set: Object) -> Object:
+    return {key: value for key, value in stateful_set["spec"].items() if key not in _STATEFUL_SET_CHANGES}
+
+
 def _check_set_strategy(strategy: Object) -> list[FieldError]:
     kind, rolling = strategy["type"], strategy.get("rollingUpdate")
     where = "spec.updateStrategy"
-    shown = rolling and {
+    go_value = rolling and {
         "Partition": rolling.get("partition"),
         "MaxUnavailable": rolling.get("maxUnavailable"),
     }
     if kind == "OnDelete":
         text = "only allowed for updateStrategy 'RollingUpdate'"
-        return [FieldError.invalid(f"{where}.rollingUpdate", shown, text)] if rolling is not None else []
+        return [FieldError.invalid(f"{where}.rollingUpdate", go_value, text)] if rolling is not None else []
     if kind != "RollingUpdate":
         text = "must be 'RollingUpdate' or 'OnDelete'"
-        return [FieldError.invalid(where, {"Type": kind, "RollingUpdate": shown}, text)]
+        return [FieldError.invalid(where, {"Type": kind, "RollingUpdate": go_value}, text)]
     return at_least(f"{where}.rollingUpdate.partition", (rolling or {}).get("partition"))
 
 
 def _check_set_status(status: Object) -> list[FieldError]:
     replicas = status.get("replicas", 0)
-    parts = ("readyReplicas", "currentReplicas", "updatedReplicas")
+    replica_counts = ("readyReplicas", "currentReplicas", "updatedReplicas")
     errors = at_least("status.replicas", replicas)
-    for field in (*parts, "availableReplicas", "observedGeneration", "collisionCount"):
+    for field in (*replica_counts, "availableReplicas", "observedGeneration", "collisionCount"):
         errors += at_least(f"status.{field}", status.get(field))
-    for field in (*parts, "availableReplicas"):
+    for field in (*replica_counts, "availableReplicas"):
         value = status.get(field, 0)
         if value > replicas:
             text = "cannot be greater than status.replicas"
@@ -186,8 +189,8 @@ class DeploymentStrategy(_Workload):
         strategy, rolling = spec["strategy"], spec["strategy"].get("rollingUpdate")
         kinds = ("Recreate", "RollingUpdate")
         if strategy["type"] not in kinds:
-            shown = {"Type": strategy["type"], "RollingUpdate": rolling}
-            errors = [FieldError.not_supported("spec.strategy", shown, kinds)]
+            go_value = {"Type": strategy["type"], "RollingUpdate": rolling}
+            errors = [FieldError.not_supported("spec.strategy", go_value, kinds)]
         elif strategy["type"] == "Recreate":
             detail = "may not be specified when strategy `type` is 'Recreate'"
             unwanted = rolling is not None
@@ -247,14 +250,14 @@ class DaemonSetStrategy(_Workload):
             return
         before = (old["metadata"].get("annotations") or {}).get(_TEMPLATE_GENERATION, "0")
         changed = obj["spec"]["template"] != old["spec"]["template"]
-        number = str(int(before) + 1) if changed and before.isdigit() else before
-        obj["metadata"].setdefault("annotations", {})[_TEMPLATE_GENERATION] = number
+        generation = str(int(before) + 1) if changed and before.isdigit() else before
+        obj["metadata"].setdefault("annotations", {})[_TEMPLATE_GENERATION] = generation
 
     def check_spec(self, spec: Object) -> list[FieldError]:
         strategy, kinds = spec["updateStrategy"], ("RollingUpdate", "OnDelete")
         if strategy["type"] not in kinds:
-            shown = {"Type": strategy["type"], "RollingUpdate": strategy.get("rollingUpdate")}
-            return [FieldError.not_supported("spec.updateStrategy", shown, kinds)]
+            go_value = {"Type": strategy["type"], "RollingUpdate": strategy.get("rollingUpdate")}
+            return [FieldError.not_supported("spec.updateStrategy", go_value, kinds)]
         rolling = strategy.get("rollingUpdate") or {}
         where = "spec.updateStrategy.rollingUpdate.maxUnavailable"
         if not any(rolling.get(field) not in (0, "0%") for field in ("maxUnavailable", "maxSurge")):
@@ -288,8 +291,8 @@ class JobStrategy(BuiltinStrategy):
         if spec["manualSelector"]:
             return
         labels = spec["template"]["metadata"].setdefault("labels", {})
-        own = {"controller-uid": meta["uid"], "job-name": meta["name"]}
-        for key, value in own.items():
+        generated_labels = {"controller-uid": meta["uid"], "job-name": meta["name"]}
+        for key, value in generated_labels.items():
             labels[key] = labels[f"batch.kubernetes.io/{key}"] = value
         # Kubernetes gives a Job without labels those of its template.
         meta.setdefault("labels", dict(labels))
@@ -317,7 +320,10 @@ class JobStrategy(BuiltinStrategy):
 
 
 def _unplaced(template: Object) -> Object:
-    """The part of a template that is fixed even in a suspended Job: a queue may still say where it runs."""
+    """Returns a template's pod spec without its scheduling fields.
+
+    Only those may change in a suspended Job, so that a queue can still decide where it runs.
+    """
     placement = ("affinity", "nodeSelector", "schedulingGates", "tolerations")
     return {key: value for key, value in template["spec"].items() if key not in placement}
 

@@ -29,7 +29,7 @@ BRIDGE = "faultlab0"
 _FIRST_POD = 256  # 198.18.1.0 and up, fd10:88::100 and up
 _POOL_SIZE = 4096
 _NO_DUPLICATES: Final = 0x02
-"""IFA_F_NODAD: an IPv6 address is used at once, not after a second in which another might claim it."""
+"""IFA_F_NODAD: an IPv6 address is usable at once, without a second of duplicate address detection."""
 
 
 class Family(NamedTuple):
@@ -64,42 +64,42 @@ class Sandbox:
     """
 
     addresses: tuple[str, ...]
-    """One of each family of the world, the first one first."""
+    """One address in each IP family of the world, the primary family first."""
     veth: str
     namespaces: dict[str, int] = field(default_factory=dict)
     """`net`, `uts`, `ipc` -> descriptor."""
 
     @property
     def address(self) -> str:
-        """The one that its pod is known by."""
+        """The pod's primary address."""
         return self.addresses[0]
 
     def close(self) -> None:
-        """Idempotent."""
+        """Closes the namespace descriptors. Idempotent."""
         for fd in self.namespaces.values():
             os.close(fd)
         self.namespaces.clear()
 
 
 class Bridge:
-    """The pods' network in the current network namespace. Call `start` once, there."""
+    """The pod network in the current network namespace. Call `start` once, in that namespace."""
 
     def __init__(self, ip_families: Sequence[str], ipv4_subnet: str) -> None:
         """`ip_families` are named as in Kubernetes: `IPv4`, `IPv6`."""
-        known = {"IPv4": Family(ipv4_subnet), "IPv6": _IPV6}
-        self._families = [known[name] for name in ip_families]
+        families_by_name = {"IPv4": Family(ipv4_subnet), "IPv6": _IPV6}
+        self._families = [families_by_name[name] for name in ip_families]
         self._pools = [AddressPool(family.subnet, _FIRST_POD, _POOL_SIZE) for family in self._families]
         self._index = 0
         self._count = 0
 
     @property
     def node_address(self) -> str:
-        """The node's, in the world's first family."""
+        """The node's address in the primary IP family."""
         return self._families[0].node_address
 
     @property
     def subnet(self) -> str:
-        """The pods', in the world's first family."""
+        """The pod subnet in the primary IP family."""
         return self._families[0].subnet
 
     def start(self) -> None:
@@ -114,7 +114,7 @@ class Bridge:
             netlink.link("set", index=self._index, state="up")
 
     async def create(self, hostname: str) -> Sandbox:
-        """A new sandbox with an address and a host name. Raises NetworkError."""
+        """Creates a sandbox with an address and a host name. Raises NetworkError."""
         try:
             addresses = tuple([pool.take() for pool in self._pools])
         except PoolExhausted as error:
@@ -129,8 +129,7 @@ class Bridge:
         return sandbox
 
     async def remove(self, sandbox: Sandbox) -> None:
-        """Takes the sandbox off the network (even if somebody still holds its namespace) and frees the
-        address."""
+        """Disconnects the sandbox and frees its addresses, even if its namespace is still held open."""
         sandbox.close()
         await in_own_thread(lambda: _delete_link(sandbox.veth))
         for pool, address in zip(self._pools, sandbox.addresses, strict=True):

@@ -1,4 +1,4 @@
-"""Connections to a pod's own loopback, made inside its network namespace: nothing else can be reached so."""
+"""Connects to a pod's loopback from inside its network namespace, so that nothing else can be reached."""
 
 from __future__ import annotations
 
@@ -15,8 +15,10 @@ _LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 
 
 async def dial(namespace: int | None, port: int) -> socket.socket:
-    """A connection to `port` on the loopback of a network namespace (a descriptor, which stays the caller's),
-    or of this process's own where it is None. Raises OSError, which TimeoutError is, with the first refusal.
+    """Connects to `port` on the loopback of a network namespace, trying IPv4 and then IPv6.
+
+    `namespace` is a descriptor, which the caller still owns, or None for this process's own namespace. Raises
+    the first OSError (which may be a TimeoutError) if every attempt fails.
     """
     refusals: list[OSError] = []
     endpoints = await _sockets(namespace)
@@ -39,17 +41,20 @@ async def dial(namespace: int | None, port: int) -> socket.socket:
 
 
 async def _sockets(namespace: int | None) -> list[socket.socket]:
-    """One for each family; a socket belongs to the namespace in which it was made, whoever uses it then."""
+    """Creates one socket per address family in the namespace.
+
+    A socket belongs to the namespace in which it was created, whichever thread uses it later.
+    """
     if namespace is None:
         return _make()
-    held = os.dup(namespace)  # the pod may end meanwhile
+    netns_fd = os.dup(namespace)  # the pod may end meanwhile
 
     def inside() -> list[socket.socket]:
         try:
-            sc.setns(held, sc.CLONE_NEWNET)
+            sc.setns(netns_fd, sc.CLONE_NEWNET)
             return _make()
         finally:
-            os.close(held)
+            os.close(netns_fd)
 
     return await in_own_thread(inside)
 

@@ -19,7 +19,7 @@ Line = tuple[str, tuple[str, ...]]
 
 
 def names_of(host: str, namespace: str, seen_from: str) -> tuple[str, ...]:
-    """All spellings of `host` (SERVICE or POD.SERVICE) of `namespace` in a pod of namespace `seen_from`."""
+    """Returns all DNS names of `host` (SERVICE or POD.SERVICE) for a pod in the namespace `seen_from`."""
     qualified = f"{host}.{namespace}"
     names = (qualified, f"{qualified}.svc", f"{qualified}.svc.{CLUSTER_DOMAIN}")
     return (host, *names) if namespace == seen_from else names
@@ -28,30 +28,36 @@ def names_of(host: str, namespace: str, seen_from: str) -> tuple[str, ...]:
 def service_lines(
     endpoints: Iterable[Object], seen_from: str, cluster_ips: Mapping[tuple[str, str], str] | None = None
 ) -> list[Line]:
-    """Lines for the Services' addresses, by namespace and name, and for the ready addresses of the Endpoints,
-    in an order that depends on nothing but them."""
+    """Returns the /etc/hosts lines for all Services, as seen from a namespace, in a deterministic order.
+
+    `cluster_ips` has the Services' addresses by (namespace, name). A Service without one resolves to the
+    ready addresses of its Endpoints.
+    """
     virtual = cluster_ips or {}
     lines = [
         (address, names_of(name, namespace, seen_from)) for (namespace, name), address in virtual.items()
     ]
-    for entry in sorted(endpoints, key=lambda e: (e["metadata"]["namespace"], e["metadata"]["name"])):
-        service, namespace = entry["metadata"]["name"], entry["metadata"]["namespace"]
-        for subset in entry.get("subsets") or ():
+    for service_endpoints in sorted(
+        endpoints, key=lambda obj: (obj["metadata"]["namespace"], obj["metadata"]["name"])
+    ):
+        service, namespace = service_endpoints["metadata"]["name"], service_endpoints["metadata"]["namespace"]
+        for subset in service_endpoints.get("subsets") or ():
             for address in subset.get("addresses") or ():
-                own = address.get("hostname")
-                if own:
-                    lines.append((address["ip"], names_of(f"{own}.{service}", namespace, seen_from)))
+                hostname = address.get("hostname")
+                if hostname:
+                    lines.append((address["ip"], names_of(f"{hostname}.{service}", namespace, seen_from)))
                 if (namespace, service) not in virtual:
                     lines.append((address["ip"], names_of(service, namespace, seen_from)))
     return sorted(set(lines), key=lambda line: (line[1], line[0]))
 
 
 def hosts_file(lines: Iterable[Line], *, hostname: str, address: str, own_names: tuple[str, ...] = ()) -> str:
-    """The text of one pod's /etc/hosts: loopback, itself, then the services."""
-    own = " ".join(dict.fromkeys((*own_names, hostname)))
+    """Renders one pod's /etc/hosts: loopback, the pod itself, then the Services."""
+    pod_names = " ".join(dict.fromkeys((*own_names, hostname)))
     head = ["# Kept by the embedded node; changes are lost.", "127.0.0.1\tlocalhost"]
     if ":" in address:
         head.append("::1\tlocalhost")
     return (
-        "\n".join([*head, f"{address}\t{own}", *(f"{ip}\t{' '.join(names)}" for ip, names in lines)]) + "\n"
+        "\n".join([*head, f"{address}\t{pod_names}", *(f"{ip}\t{' '.join(names)}" for ip, names in lines)])
+        + "\n"
     )

@@ -44,20 +44,20 @@ _CLOSED_PORT: Final = 1
 
 @lru_cache(maxsize=8)
 def transaction(forwards: tuple[Forward, ...], node_address: str) -> bytes:
-    """Replaces all rules at once. Open connections stay with their pods."""
+    """Encodes an nftables transaction that replaces all rules at once. Open connections keep their pods."""
     family = nft.NFPROTO_IPV6 if ":" in node_address else nft.NFPROTO_IPV4
     hook = _nested(NFTA_HOOK_HOOKNUM=_OUTPUT, NFTA_HOOK_PRIORITY=_DESTINATION_NAT_PRIORITY)
     chain = {"NFTA_CHAIN_TABLE": _TABLE, "NFTA_CHAIN_NAME": _CHAIN, "NFTA_CHAIN_TYPE": "nat"}
-    place = {"NFTA_RULE_TABLE": _TABLE, "NFTA_RULE_CHAIN": _CHAIN}
+    rule_location = {"NFTA_RULE_TABLE": _TABLE, "NFTA_RULE_CHAIN": _CHAIN}
     changes: list[tuple[Any, int, int, dict[str, Any]]] = [
         (nft.nft_table_msg, nft.NFT_MSG_NEWTABLE, NLM_F_CREATE, {"NFTA_TABLE_NAME": _TABLE}),
         (nft.nft_chain_msg, nft.NFT_MSG_NEWCHAIN, NLM_F_CREATE, {**chain, "NFTA_CHAIN_HOOK": hook}),
-        (nft.nft_rule_msg, nft.NFT_MSG_DELRULE, NLM_F_ACK, place),
+        (nft.nft_rule_msg, nft.NFT_MSG_DELRULE, NLM_F_ACK, rule_location),
     ]
     for forward in forwards:
         for rule in _rules(forward, family, Backend(node_address, _CLOSED_PORT)):
             steps = [_nested(NFTA_EXPR_NAME=name, NFTA_EXPR_DATA=_nested(**data)) for name, data in rule]
-            fields = {**place, "NFTA_RULE_EXPRESSIONS": steps}
+            fields = {**rule_location, "NFTA_RULE_EXPRESSIONS": steps}
             changes.append((nft.nft_rule_msg, nft.NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND, fields))
     messages = (
         _encoded(kind(), NFNL_SUBSYS_NFTABLES << 8 | number, flags, nfgen_family=family, **_nested(**fields))
@@ -79,7 +79,7 @@ def commit(encoded: bytes, opened: ExitStack) -> None:
     kernel = opened.enter_context(socket.socket(socket.AF_NETLINK, kind, NETLINK_NETFILTER))
     kernel.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, len(encoded) + 4096)
     kernel.send(encoded)
-    codes = []
+    codes: list[int] = []
     try:  # The kernel has answered before `send` returns: one acknowledgement, and every error.
         while True:
             codes.append(-struct.unpack_from("=i", kernel.recv(4096), 16)[0])
@@ -90,7 +90,11 @@ def commit(encoded: bytes, opened: ExitStack) -> None:
 
 
 def _rules(forward: Forward, family: int, refuser: Backend) -> Iterator[list[Expression]]:
-    """Each rule takes every n-th of the connections that reach it, where n pods are left: round robin."""
+    """Yields one DNAT rule per backend, which together balance connections round robin.
+
+    Each rule takes every n-th connection that reaches it, where n backends are left. Without backends,
+    connections go to `refuser`.
+    """
     address = ip_address(forward.address).packed
     match = [
         _load(_NETWORK_HEADER, 16 if family == nft.NFPROTO_IPV4 else 24, len(address)),
@@ -104,11 +108,11 @@ def _rules(forward: Forward, family: int, refuser: Backend) -> Iterator[list[Exp
     translate |= {"NFTA_NAT_REG_ADDR_MIN": 1, "NFTA_NAT_REG_PROTO_MIN": 2}
     backends: Sequence[Backend] = forward.backends or (refuser,)
     for index, backend in enumerate(backends):
-        left = len(backends) - index
-        turn = {"NFTA_NG_DREG": 1, "NFTA_NG_MODULUS": left, "NFTA_NG_TYPE": _INCREMENTAL}
+        remaining = len(backends) - index
+        counter = {"NFTA_NG_DREG": 1, "NFTA_NG_MODULUS": remaining, "NFTA_NG_TYPE": _INCREMENTAL}
         yield [
             *match,
-            *([("numgen", turn), _equals(bytes(4))] if left > 1 else []),
+            *([("numgen", counter), _equals(bytes(4))] if remaining > 1 else []),
             _store(1, ip_address(backend.address).packed),
             _store(2, backend.port.to_bytes(2)),
             ("nat", translate),
@@ -132,7 +136,7 @@ def _store(register: int, value: bytes) -> Expression:
 
 
 def _nested(**attributes: Any) -> dict[str, Any]:
-    return {"attrs": [list(each) for each in attributes.items()]}
+    return {"attrs": [list(attribute) for attribute in attributes.items()]}
 
 
 def _encoded(message: Any, number: int, flags: int, **fields: Any) -> bytes:

@@ -26,7 +26,7 @@ class AddressPool:
         self._taken: set[int] = set()
 
     def take(self) -> str:
-        """An address that nobody has. Raises PoolExhausted."""
+        """Allocates a free address. Raises PoolExhausted."""
         if len(self._taken) == self._size:
             raise PoolExhausted(f"all {self._size} pod addresses are in use; delete pods and try again")
         while self._next in self._taken:
@@ -36,5 +36,5 @@ class AddressPool:
         return str(ipaddress.ip_address(self._base + number))
 
     def release(self, address: str) -> None:
-        """Gives an address back. One that was not taken is ignored."""
+        """Returns an address to the pool. An address that was not allocated is ignored."""
         self._taken.discard(int(ipaddress.ip_address(address)) - self._base)

@@ -40,7 +40,11 @@ class _Client:
 
 
 class ServiceProxy:
-    """`publish` gets the Services' addresses once they work; `warn` a Service whose address cannot."""
+    """Installs the NAT rules for Services in every pod's network namespace.
+
+    `publish` receives the Services' addresses once they work. `warn` receives (Service, reason, message) if
+    an address cannot work.
+    """
 
     def __init__(
         self,
@@ -52,17 +56,17 @@ class ServiceProxy:
         self._publish, self._warn = publish, warn
         self._objects: dict[str, dict[Key, Object]] = {"services": {}, "endpoints": {}}
         self._draining: dict[str, Object] = {}
-        """By uid."""
+        """The pods that are being deleted but are still Ready, by uid."""
         self._clients = {bridge.node_address: _Client(None)}
-        """The node comes first: a thread that has entered a pod's network does not return."""
+        """The clients by address. The node is first, since a thread cannot return from a pod's namespace."""
         self._changed = asyncio.Event()
         self._syncing = asyncio.Lock()
         self._missing: str | None = None
-        """Why the kernel cannot do it; empty if it can, None until a Service needs it."""
+        """Why the kernel cannot do NAT; empty if it can, None until a Service needs it."""
         self._warned: set[Key] = set()
 
     def changed(self, resource: str, event: str, obj: Object) -> None:
-        """An event of the watch on `services` or `endpoints`."""
+        """Handles a watch event on `services` or `endpoints`."""
         if event == "DELETED":
             self._objects[resource].pop(key_of(obj), None)
         else:
@@ -70,7 +74,7 @@ class ServiceProxy:
         self._changed.set()
 
     def pod_changed(self, event: str, pod: Object) -> None:
-        """An event of the watch on pods."""
+        """Handles a watch event on pods, to track which ones are draining."""
         uid = pod["metadata"]["uid"]
         if event != "DELETED" and is_draining(pod):
             self._draining[uid] = pod
@@ -79,12 +83,12 @@ class ServiceProxy:
             self._changed.set()
 
     async def add(self, sandbox: Sandbox) -> None:
-        """Returns when the new pod can reach all Services."""
+        """Registers a new pod, and returns once it can reach all Services."""
         self._clients[sandbox.address] = _Client(sandbox)
         await self._sync()
 
     def remove(self, sandbox: Sandbox) -> None:
-        """Its rules go with its namespace."""
+        """Unregisters a pod. Its rules disappear with its namespace."""
         self._clients.pop(sandbox.address, None)
 
     async def run(self) -> None:
@@ -108,21 +112,23 @@ class ServiceProxy:
     def _forwards(self, addresses: Mapping[Key, str], client: str) -> tuple[Forward, ...]:
         services, endpoints = self._objects["services"], self._objects["endpoints"]
         draining = self._draining.values()
-        return tuple(
-            forward
-            for key in sorted(addresses.keys() & services.keys())
-            for forward in forwards_of(services[key], addresses[key], endpoints.get(key), client, draining)
-        )
+        forwards: list[Forward] = []
+        for key in sorted(addresses.keys() & services.keys()):
+            forwards += forwards_of(services[key], addresses[key], endpoints.get(key), client, draining)
+        return tuple(forwards)
 
     async def _update(self, addresses: Mapping[Key, str]) -> None:
         """Installs the rules of all clients that lack the current ones."""
         services = self._objects["services"].values()
-        differ = any(each["spec"].get("sessionAffinity") == "ClientIP" for each in services)
+        has_session_affinity = any(
+            service["spec"].get("sessionAffinity") == "ClientIP" for service in services
+        )
         shared = self._forwards(addresses, self._node_address)
         stale = [
             (address, client, forwards)
             for address, client in self._clients.items()
-            if (forwards := self._forwards(addresses, address) if differ else shared) != client.forwards
+            if (forwards := self._forwards(addresses, address) if has_session_affinity else shared)
+            != client.forwards
         ]
         errors = await self._install([(client.sandbox, forwards) for _, client, forwards in stale])
         for (address, client, forwards), error in zip(stale, errors, strict=True):
@@ -136,15 +142,17 @@ class ServiceProxy:
     async def _install(
         self, wanted: Sequence[tuple[Sandbox | None, tuple[Forward, ...]]]
     ) -> list[OSError | None]:
-        """Returns the error in each namespace, if any."""
+        """Installs rules in each sandbox (None is the node). Returns each one's error, or None."""
         if not wanted:
             return []
-        # A pod may end meanwhile.
-        held = [(os.dup(box.namespaces["net"]) if box else None, rules) for box, rules in wanted]
-        return await in_own_thread(partial(_install_inside, held, self._node_address))
+        # Duplicate the descriptors, since a pod may end meanwhile.
+        namespaces = [
+            (os.dup(sandbox.namespaces["net"]) if sandbox else None, rules) for sandbox, rules in wanted
+        ]
+        return await in_own_thread(partial(_install_inside, namespaces, self._node_address))
 
     async def _try_kernel(self, address: str) -> str:
-        """Installs rules with every expression that later ones can have."""
+        """Tests the kernel with rules that use every expression needed. Returns the error text, or ""."""
         backends = (Backend(self._node_address, 1), Backend(self._node_address, 2))
         trial = (Forward(address, "TCP", 1, backends),)
         (error,) = await self._install([(None, trial)])
@@ -168,7 +176,10 @@ class ServiceProxy:
 def _install_inside(
     wanted: Sequence[tuple[int | None, tuple[Forward, ...]]], node_address: str
 ) -> list[OSError | None]:
-    """Closes the namespaces' descriptors. None is the node's own network, which has to come first."""
+    """Enters each network namespace, installs its rules and closes its descriptor. Returns the errors.
+
+    A descriptor of None is the node's own namespace, which has to come first.
+    """
     from faultlab_embedded.network import nat  # Most worlds never need its encoders.
 
     errors: list[OSError | None] = []

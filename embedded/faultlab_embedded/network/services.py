@@ -14,7 +14,7 @@ Key = tuple[str, str]
 """A Service's namespace and name."""
 
 _FIRST: Final = 0x8000
-"""Services have a part of the pods' subnet, above the pods: 198.18.128.0 and up, fd10:88::8000 and up."""
+"""The offset of the Service range in the pod subnet: 198.18.128.0 and up, fd10:88::8000 and up."""
 _SIZE: Final = 4096
 
 
@@ -37,55 +37,58 @@ def key_of(obj: Object) -> Key:
 
 
 def free_address(subnet: str, key: Key, taken: Collection[str]) -> str | None:
-    """An address for a Service; None if all are taken. A Service that is created again gets the same one."""
+    """Picks a free address for a Service, or None if all are taken. A recreated Service gets the same one."""
     first, start = ip_network(subnet)[_FIRST], _digest(*key)
     candidates = (str(first + (start + step) % _SIZE) for step in range(_SIZE))
-    return next((each for each in candidates if each not in taken), None)
+    return next((candidate for candidate in candidates if candidate not in taken), None)
 
 
 def addresses_of(services: Mapping[Key, Object], subnet: str) -> dict[Key, str]:
-    """The address that each Service's name resolves to; headless ones have none.
+    """Returns the address that each Service's name resolves to. Headless Services have none.
 
-    It is the Service's `clusterIP`, unless pods have no route to that: its author chose it, or the world had
-    another subnet when the Service was created.
+    This is the Service's `clusterIP`, unless pods have no route to it: because its author chose it, or
+    because the world had another subnet when the Service was created.
     """
     stored = {key: services[key]["spec"].get("clusterIP") for key in sorted(services)}
     virtual = {key: address for key, address in stored.items() if address not in (None, "", "None")}
     owners = {address: key for key, address in virtual.items() if _is_in_range(address, subnet)}
-    found = {key: address for address, key in owners.items()}
-    for key in sorted(virtual.keys() - found.keys()):
-        if address := free_address(subnet, key, set(found.values())):
-            found[key] = address
-    return found
+    addresses = {key: address for address, key in owners.items()}
+    for key in sorted(virtual.keys() - addresses.keys()):
+        if address := free_address(subnet, key, set(addresses.values())):
+            addresses[key] = address
+    return addresses
 
 
 def is_draining(pod: Object) -> bool:
-    """Whether the pod is being deleted and still Ready, as during its preStop hook."""
+    """Returns whether the pod is being deleted but still Ready, as during its preStop hook."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
-    is_ready = any((each["type"], each["status"]) == ("Ready", "True") for each in conditions)
+    is_ready = any((condition["type"], condition["status"]) == ("Ready", "True") for condition in conditions)
     return is_ready and "deletionTimestamp" in pod["metadata"]
 
 
 def forwards_of(
     service: Object, address: str, endpoints: Object | None, client: str, draining: Collection[Object] = ()
 ) -> Iterator[Forward]:
-    """The Service's ports as one client sees them: with session affinity it always gets the same pod.
+    """Yields the Service's ports as one client sees them. With session affinity, it always gets the same pod.
 
     Like kube-proxy, a port without ready endpoints falls back on the Service's pods among `draining`.
     """
     spec = service["spec"]
     for port in spec.get("ports") or ():
-        backends = sorted(
-            Backend(ready["ip"], offered["port"])
-            for subset in (endpoints or {}).get("subsets") or ()
-            for offered in subset.get("ports") or ()
-            for ready in subset.get("addresses") or ()
-            if offered.get("name") == port.get("name") and _same_family(ready.get("ip", ""), address)
-        )
+        backends = sorted(_iter_ready_backends(endpoints or {}, port, address))
         backends = backends or sorted(_draining_backends(service, port, address, draining))
         if backends and spec.get("sessionAffinity") == "ClientIP":
             backends = [max(backends, key=lambda backend: _digest(client, backend.address))]
         yield Forward(address, port["protocol"], port["port"], tuple(backends))
+
+
+def _iter_ready_backends(endpoints: Object, port: Object, address: str) -> Iterator[Backend]:
+    """Yields the ready endpoints of a Service port that are in the IP family of `address`."""
+    for subset in endpoints.get("subsets") or ():
+        for offered in subset.get("ports") or ():
+            for ready in subset.get("addresses") or ():
+                if offered.get("name") == port.get("name") and _same_family(ready.get("ip", ""), address):
+                    yield Backend(ready["ip"], offered["port"])
 
 
 def _draining_backends(

@@ -13,22 +13,25 @@ from pathlib import Path
 from typing import Final
 
 SUBNETS: Final = ("198.18.0.0/15", "198.19.0.0/16", "240.88.0.0/16", "248.88.0.0/16")
-"""Set aside for test beds (RFC 2544); its upper half, as some VPNs take only the lower; class E."""
+"""The candidates: the benchmarking range of RFC 2544; its upper half, as some VPNs take the lower; class E.
+"""
 
 _ROUTES: Final = Path("/proc/net/fib_trie")
-"""Unlike /proc/net/route it lists all routing tables: VPNs often have their own."""
+"""The kernel's routes. Unlike /proc/net/route it lists all routing tables, and VPNs often have their own."""
 _DEAD_ENDS: Final = frozenset({"BLACKHOLE", "UNREACHABLE", "PROHIBIT", "THROW"})
 _SHORTEST_PREFIX: Final = 8
 """Anything wider is the default route or a part of it, such as a VPN's 128.0.0.0/1."""
 
 
 def choose_subnet(routes: Path = _ROUTES) -> str:
-    """The first of SUBNETS for which the machine has no route of its own; the last if it has one for each."""
+    """Returns the first of SUBNETS that overlaps none of the machine's routes, or else the last."""
     try:
         routed = list(_destinations(routes.read_text()))
     except OSError:
         routed = []
-    return next((each for each in SUBNETS if not any(map(IPv4Network(each).overlaps, routed))), SUBNETS[-1])
+    return next(
+        (subnet for subnet in SUBNETS if not any(map(IPv4Network(subnet).overlaps, routed))), SUBNETS[-1]
+    )
 
 
 def _destinations(fib_trie: str) -> Iterator[IPv4Network]:

@@ -4,7 +4,7 @@ A pod has a network namespace (an address on the world's bridge, no way out), a 
 with the names of all Services. Each container has its own mount and PID namespaces: the machine's file
 system read-only, its volumes, private /tmp, /run, /proc and /sys; its program is PID 1. Pods with
 `hostNetwork` and `hostPID` live in the world's own namespaces, where the bridge and all containers'
-processes are to be seen.
+processes are visible.
 
 Supported: init containers, the three restart policies with back-off, probes (httpGet, tcpSocket, exec),
 preStop exec hooks, volumes (emptyDir, configMap, secret, downwardAPI, projected, hostPath,

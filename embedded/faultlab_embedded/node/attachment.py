@@ -11,25 +11,25 @@ from faultlab_embedded.node.runtime.launch import Process
 from faultlab_kube.remote.channels import Channel
 
 MAX_BEHIND_BYTES = 4 * 1024 * 1024
-"""A reader that is further behind loses the connection: a container does not wait for those who watch it."""
+"""A reader that is further behind is disconnected, since a container does not wait for its readers."""
 
 
 class Audience:
-    """The consumers of the output of one run of a container; the log is always among them."""
+    """Distributes the output of one run of a container to its log and to attached clients."""
 
     def __init__(self, log: ContainerLog) -> None:
         self._log = log
         self._tails: set[_Tail] = set()
 
     def feed(self, stream: str, data: bytes) -> None:
-        """Bytes of a stream, which end it where there are none."""
+        """Passes on data from a stream. Empty data marks the end of the stream."""
         self._log.feed(stream, data)
         for tail in list(self._tails):
             if tail.stream == stream:
                 tail.put(data)
 
     def tail(self, channel: Channel) -> _Tail:
-        """A stream from now on."""
+        """Subscribes to a stream's output from now on."""
         tail = _Tail(channel.name.lower())
         if self._log.closed:
             tail.put(b"")
@@ -54,23 +54,25 @@ class _Tail:
             self._grown.set()
 
     async def read(self) -> AsyncIterator[bytes]:
-        """Raises ConnectionError where the reader fell behind."""
+        """Yields the stream's chunks until it ends. Raises ConnectionError if the reader fell behind."""
         while True:
             while not self._pieces:
                 self._grown.clear()
                 await self._grown.wait()
             if self._size > MAX_BEHIND_BYTES:
                 raise ConnectionError(f"more than {MAX_BEHIND_BYTES} bytes behind the container")
-            piece = self._pieces.popleft()
-            self._size -= len(piece)
-            if not piece:
+            chunk = self._pieces.popleft()
+            self._size -= len(chunk)
+            if not chunk:
                 return
-            yield piece
+            yield chunk
 
 
 class Attachment:
-    """One client at a container's own program: a `remote.sessions.Program`. `once`: the program's input ends
-    with the client's, as `stdinOnce` has it."""
+    """One client's attachment to a container's main process, as a `remote.sessions.Program`.
+
+    With `once`, the process's stdin is closed when the client's is, as with `stdinOnce`.
+    """
 
     def __init__(self, process: Process, audience: Audience, *, terminal: bool, once: bool) -> None:
         self._input = process.input
@@ -83,7 +85,7 @@ class Attachment:
         process.exited.add_done_callback(self._end)
 
     def _end(self, _: object) -> None:
-        """An attachment succeeds however the container ends: its status has the exit code."""
+        """Completes the attachment with code 0, however the container ended. Its status has the exit code."""
         if not self._exited.done():
             self._exited.set_result(0)
 
@@ -107,7 +109,7 @@ class Attachment:
             self._input.resize(columns, rows)
 
     async def hang_up(self) -> None:
-        """The container goes on."""
+        """Handles the client's disconnect. The container keeps running."""
         await self.end_input()
 
     def close(self) -> None:

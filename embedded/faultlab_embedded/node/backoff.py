@@ -8,14 +8,17 @@ RESET_AFTER_S = 600.0
 
 
 class BackOff:
-    """Delays restarts as kubelet does: the first restart at once, then after 10 s, doubling to 5 min; 10 min
-    of running forgets it all."""
+    """Delays restarts as the kubelet does.
+
+    The first restart is immediate, the next comes after 10 s, and the delay doubles up to 5 minutes. Running
+    for 10 minutes resets it.
+    """
 
     def __init__(self) -> None:
         self._next_s = 0.0
 
     def after_run(self, ran_s: float) -> float:
-        """Seconds to wait after a run that took `ran_s`."""
+        """Returns the seconds to wait after a run that took `ran_s`, and advances the back-off."""
         if ran_s >= RESET_AFTER_S:
             self._next_s = 0.0
         delay = self._next_s

@@ -34,17 +34,19 @@ _RETRY_S = (0.2, 0.5, 1.0, 2.0, 5.0)
 _PULL_RETRY_S = (2.0, 5.0, 10.0, 20.0, 60.0)
 _MAX_MESSAGE_BYTES = 4096
 _LAST_GRACE_S = 2.0
-"""From stop signal to SIGKILL, if a hook or the containers before a sidecar have used up the grace."""
+"""The time from stop signal to SIGKILL, if a hook or earlier containers have used up the grace period."""
 log = logging.getLogger(__name__)
 
 
 LOG_ENDS_WITHIN_S = 1.0
-"""Timeout for draining the log after the process exits; other processes that still hold its output are not
-waited for."""
+"""The timeout for draining the log after the process exits.
+
+Other processes may still hold its output open.
+"""
 
 
 class ContainerRunner:
-    """Runs one container until it is final or stopped; see `run` and `stop`."""
+    """Runs and restarts one container until it terminates for good or is stopped; see `run` and `stop`."""
 
     def __init__(
         self,
@@ -63,19 +65,19 @@ class ContainerRunner:
         self._woken = asyncio.Event()
         self._killed = False
         self._replaced = False
-        """The spec names another image than the one that was pulled."""
+        """Whether the spec names a different image than the one that was pulled."""
         self._run_number = 0
         self._container_id = ""
         self._user = (0, 0)
         self._field_path = f"spec.{'initContainers' if init else 'containers'}{{{container['name']}}}"
         self._started = asyncio.Event()
         self._idle = asyncio.Event()
-        """Clear while `run` is under way."""
+        """Set except while `run` is in progress."""
         self._idle.set()
         self._termination: asyncio.Task[None] | None = None
         self._process: Process | None = None
         self._image: Image | None = None
-        """Resolved once, so that a restart runs the same version."""
+        """The image, resolved once so that a restart runs the same version."""
         self._env: Mapping[str, str] = {}
         self._backoff = BackOff()
         self._conversations: set[commands.Command] = set()
@@ -84,16 +86,15 @@ class ContainerRunner:
         self.state = ContainerState(container["name"], container.get("image", ""))
         self.state.sidecar = init and is_sidecar(container)
 
-    # Life
+    # Lifecycle
 
     async def run(self) -> None:
-        """Starts the container and, as the restart policy says, starts it again, until it is final or
-        stopped."""
+        """Starts the container, and restarts it as its policy says, until it is final or stopped."""
         self._idle.clear()
-        with ExitStack() as held:
-            held.callback(self._idle.set)
-            held.callback(self._started.set)
-            while launch := await self._prepare(held):
+        with ExitStack() as cleanup:
+            cleanup.callback(self._idle.set)
+            cleanup.callback(self._started.set)
+            while launch := await self._prepare(cleanup):
                 began = asyncio.get_running_loop().time()
                 code = await self._run_once(launch)
                 if self._stopping.is_set() or not (self._replaced or self._restarts_after(code)):
@@ -104,19 +105,26 @@ class ContainerRunner:
         self.state.final = True
         self.state.ready = self.state.started = False
         if "terminated" not in self.state.state:
-            ended = {"exitCode": 137, "reason": "ContainerStatusUnknown", "message": "stopped before it ran"}
-            self.state.state = self.state.last or {"terminated": ended}
+            terminated = {
+                "exitCode": 137,
+                "reason": "ContainerStatusUnknown",
+                "message": "stopped before it ran",
+            }
+            self.state.state = self.state.last or {"terminated": terminated}
         self._around.changed()
 
     async def started(self) -> None:
-        """Returns once the container has started and passed its startup probe, or `run` is over."""
+        """Waits until the container has started and passed its startup probe, or `run` has returned."""
         await self._started.wait()
 
     def resume(self, before: Object, *, again: bool = False) -> None:
-        """Restores the status from the world's previous run. `again`: it runs whatever its policy says."""
+        """Restores the container's state from its status in the world's previous run.
+
+        With `rerun`, the container runs again regardless of its restart policy.
+        """
         if not before.get("containerID"):
             return
-        ended = (before.get("state") or {}).get("terminated") or {
+        terminated = (before.get("state") or {}).get("terminated") or {
             "exitCode": 137,
             "reason": "ContainerStatusUnknown",
             "message": "the embedded world was stopped",
@@ -125,27 +133,30 @@ class ContainerRunner:
             "containerID": before["containerID"],
         }
         self.state.restarts = int(before.get("restartCount") or 0)
-        if not again and not self._restarts_after(int(ended.get("exitCode") or 0)):
-            self.state.state, self.state.final = {"terminated": ended}, True
+        if not again and not self._restarts_after(int(terminated.get("exitCode") or 0)):
+            self.state.state, self.state.final = {"terminated": terminated}, True
             self.state.container_id = str(before["containerID"]).removeprefix("embedded://")
             return
-        self.state.last = {"terminated": ended}
+        self.state.last = {"terminated": terminated}
         self._run_number = self.state.restarts = self.state.restarts + 1
 
     def stop(self, grace_s: float, after: Sequence[ContainerRunner] = ()) -> None:
-        """Runs the preStop hook, waits for `after` to end and sends the image's stop signal; SIGKILL follows
-        when the grace is over. A later call can only shorten it."""
+        """Begins a graceful stop. A later call can only shorten the grace period.
+
+        Runs the preStop hook, waits for the containers in `after` to exit, and sends the image's stop signal.
+        SIGKILL follows when the grace period ends.
+        """
         delayed = after or "preStop" in (self._container.get("lifecycle") or {})
         latest_s = grace_s + _LAST_GRACE_S if delayed and grace_s else grace_s
         asyncio.get_running_loop().call_later(latest_s, self.kill)
         if not self._stopping.is_set():
             self._stopping.set()
             self._woken.set()
-            why = f"Stopping container {self.state.name}"
-            self._termination = asyncio.create_task(self._terminate(grace_s, why, after))
+            message = f"Stopping container {self.state.name}"
+            self._termination = asyncio.create_task(self._terminate(grace_s, message, after))
 
     def update(self, container: Object) -> None:
-        """The pod's spec changed. A container that has another image now is started again with it."""
+        """Applies a changed container spec. If the image differs, the container restarts with the new one."""
         if container.get("image") == self._container.get("image") or self._stopping.is_set():
             return
         self._container, self._replaced = container, True
@@ -153,11 +164,11 @@ class ContainerRunner:
             self.state.image = container.get("image", "")
         self._woken.set()
         self._set_ready(False)
-        why = f"Container {self.state.name} definition changed, will be restarted"
-        self._termination = asyncio.create_task(self._terminate(self._grace_s(), why))
+        message = f"Container {self.state.name} definition changed, will be restarted"
+        self._termination = asyncio.create_task(self._terminate(self._grace_s(), message))
 
     def kill(self) -> None:
-        """SIGKILL, now, or as soon as a start that is under way is through."""
+        """Sends SIGKILL now, or as soon as a start in progress has completed."""
         self._killed = True
         self._stopping.set()
         self._woken.set()
@@ -167,7 +178,7 @@ class ContainerRunner:
     # One run
 
     async def _prepare(self, held: ExitStack) -> Launch | None:
-        """Retries until the container can start; None if it is stopped first."""
+        """Pulls the image and builds the launch, retrying on errors. Returns None if stopped first."""
         attempt = 0
         while not self._stopping.is_set():
             if self._replaced:
@@ -187,10 +198,14 @@ class ContainerRunner:
         return None
 
     async def _pull(self, held: ExitStack) -> Image | None:
-        """Gets the image and protects it from pruning; None if the container is stopped first."""
-        around = self._around
-        env = container_environment(around.pod, self._container, {}, around.lookup)
-        volumes = [b.source for b in around.binds(self._container, env) if b.directory and not b.read_only]
+        """Pulls the image and protects it from pruning. Returns None if the container is stopped first."""
+        pod_context = self._around
+        env = container_environment(pod_context.pod, self._container, {}, pod_context.lookup)
+        volumes = [
+            bind.source
+            for bind in pod_context.binds(self._container, env)
+            if bind.directory and not bind.read_only
+        ]
         name = self._container.get("image", "")
         pulling = asyncio.create_task(self._context.images.pull(name, volumes, self._event, env))
         stopping = asyncio.create_task(self._stopping.wait())
@@ -207,7 +222,7 @@ class ContainerRunner:
         return image
 
     async def _run_once(self, launch: Launch) -> int:
-        """One start and its end: the exit code."""
+        """Starts the container once, waits for it to exit, and returns its exit code."""
         container_id = self._container_id = secrets.token_hex(32)
         self._env, self._user = launch.env, launch.user or (0, 0)
         self.log = self._open_log()
@@ -233,9 +248,9 @@ class ContainerRunner:
             process.signal(
                 self._stop_signal if self._stopping.is_set() and not self._killed else signal.SIGKILL
             )
-        attending = asyncio.create_task(self._attend({"running": {"startedAt": started_at}}))
+        supervision = asyncio.create_task(self._attend({"running": {"startedAt": started_at}}))
         code = await process.exited
-        attending.cancel()
+        supervision.cancel()
         if process.input is not None:
             process.input.close()
         if not launch.own_pids:
@@ -247,16 +262,16 @@ class ContainerRunner:
         return code
 
     def _termination_message(self) -> str:
-        """The end of what the container wrote to its terminationMessagePath."""
+        """Returns the last 4 KiB that the container wrote to its terminationMessagePath."""
         with suppress(OSError), self._around.termination_log(self.state.name).open("rb") as file:
             file.seek(max(0, file.seek(0, os.SEEK_END) - _MAX_MESSAGE_BYTES))
             return file.read(_MAX_MESSAGE_BYTES).decode(errors="replace")
         return ""
 
     async def _last_words(self, code: int) -> str:
-        """The end of a failed container's log, if its terminationMessagePolicy asks for it."""
-        wanted = self._container.get("terminationMessagePolicy") == "FallbackToLogsOnError"
-        if not code or not wanted or self.log is None:
+        """Returns the tail of a failed container's log if its policy is FallbackToLogsOnError, else ""."""
+        falls_back = self._container.get("terminationMessagePolicy") == "FallbackToLogsOnError"
+        if not code or not falls_back or self.log is None:
             return ""
         # The end of a process may be known before its last output has been read.
         with suppress(TimeoutError):
@@ -271,7 +286,7 @@ class ContainerRunner:
         return 128
 
     def _ended(self, code: int, started_at: str, reason: str, message: str) -> None:
-        ended = {
+        terminated = {
             "exitCode": code,
             "reason": reason,
             "startedAt": started_at,
@@ -279,13 +294,13 @@ class ContainerRunner:
             "containerID": f"embedded://{self._container_id}",
         }
         if message:
-            ended["message"] = message
+            terminated["message"] = message
         self.state.ready = self.state.started = False
         if self.state.running:
-            self.state.state = {"terminated": ended}
+            self.state.state = {"terminated": terminated}
             self._around.changed()
         else:
-            self._set_state({"terminated": ended})
+            self._set_state({"terminated": terminated})
 
     def _restarts_after(self, code: int) -> bool:
         return self._restart_policy == "Always" or (self._restart_policy == "OnFailure" and code != 0)
@@ -316,7 +331,7 @@ class ContainerRunner:
         self._around.changed()
 
     async def _pause(self, seconds: float) -> None:
-        """Ends early when the container is stopped or gets another image."""
+        """Sleeps, but wakes early if the container is stopped or gets another image."""
         self._woken.clear()
         if not self._stopping.is_set() and not self._replaced:
             with suppress(TimeoutError):
@@ -349,8 +364,7 @@ class ContainerRunner:
         return probes.Target(self._container, self._around.address, self._context.http, self._execute)
 
     async def _attend(self, running: dict[str, Any]) -> None:
-        """Accompanies one run: the postStart hook, which has to end before the container counts as running,
-        then the probes."""
+        """Runs the postStart hook, marks the container as running, and then runs its probes."""
         if failure := await hooks.run("postStart", self._target(), hooks.POST_START_S):
             self._warn("FailedPostStartHook", f"PostStartHook failed: {failure}")
             await self._terminate(self._grace_s(), "FailedPostStartHook")
@@ -363,16 +377,18 @@ class ContainerRunner:
         await asyncio.gather(self._follow_liveness(), self._follow_readiness())
 
     async def _verdicts(self, kind: str) -> AsyncIterator[bool]:
-        def failed(why: str) -> None:
+        """Yields the results of the container's Startup, Liveness or Readiness probe, if it has one."""
+
+        def on_failure(why: str) -> None:
             self._warn("Unhealthy", f"{kind} probe failed: {why}")
 
         if probe := self._container.get(f"{kind.lower()}Probe"):
-            # Not after a restart: how long that takes is part of what a fault shows.
+            # No eager probing after a restart: the recovery time is part of what a fault shows.
             is_first_readiness = kind == "Readiness" and self._run_number == 0
             is_eager = is_first_readiness and self._image is not None and self._image.probed_eagerly
-            turns = self._context.eager_probes if is_eager else None
-            async for verdict in probes.verdicts(probe, self._target(), failed, turns):
-                yield verdict
+            eager_lock = self._context.eager_probes if is_eager else None
+            async for result in probes.verdicts(probe, self._target(), on_failure, eager_lock):
+                yield result
 
     async def _follow_liveness(self) -> None:
         async for alive in self._verdicts("Liveness"):
@@ -387,14 +403,14 @@ class ContainerRunner:
     async def _failed_probe(self, kind: str) -> None:
         if not self._stopping.is_set():
             grace_s = self._container[f"{kind}Probe"].get("terminationGracePeriodSeconds") or self._grace_s()
-            why = f"Container {self.state.name} failed {kind} probe, will be restarted"
-            await self._terminate(grace_s, why)
+            message = f"Container {self.state.name} failed {kind} probe, will be restarted"
+            await self._terminate(grace_s, message)
 
     def _grace_s(self) -> float:
         return float(self._around.pod["spec"].get("terminationGracePeriodSeconds", 30))
 
     def _set_state(self, state: dict[str, Any]) -> None:
-        """The first state of a new run; how the run before ended becomes the last state."""
+        """Sets the first state of a new run. The previous run's termination becomes the last state."""
         if "terminated" in self.state.state:
             self.state.last = self.state.state
         self.state.state, self.state.restarts = state, self._run_number
@@ -415,14 +431,17 @@ class ContainerRunner:
             self._around.changed()
 
     async def _execute(self, command: list[str], timeout_s: float) -> tuple[int, str]:
-        """A command in the container: exit code and the end of its output.
+        """Runs a command in the container. Returns (exit code, tail of its output).
 
-        Raises StartFailed, TimeoutError.
+        Raises StartFailed or TimeoutError.
         """
         return await commands.run(self._context.launcher, self._pid(), self._extra(command), timeout_s)
 
     async def converse(self, command: list[str], *, stdin: bool, terminal: bool) -> commands.Command:
-        """A command in the container whose streams are the caller's. Raises StartFailed, OSError."""
+        """Starts a command in the container, with its streams connected to the caller.
+
+        Raises StartFailed or OSError.
+        """
         extra = self._extra(command, {"TERM": "xterm"} if terminal else {})
         launcher = self._context.launcher
         started = await commands.start(launcher, self._pid(), extra, stdin=stdin, terminal=terminal)
@@ -431,7 +450,7 @@ class ContainerRunner:
         return started
 
     def attach(self) -> Attachment:
-        """The container's own program, from now on. Raises StartFailed where it does not run."""
+        """Attaches to the container's main process. Raises StartFailed if it is not running."""
         if self._process is None or self._audience is None or self._process.exited.done():
             raise StartFailed("the container is not running")
         terminal, once = bool(self._container.get("tty")), bool(self._container.get("stdinOnce"))

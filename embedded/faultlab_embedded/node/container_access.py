@@ -11,13 +11,13 @@ from faultlab_embedded.store.errors import InternalError
 
 
 class ContainerAccess:
-    """Into one running container."""
+    """Implements exec and attach for one running container."""
 
     def __init__(self, runner: ContainerRunner) -> None:
         self._runner = runner
 
     async def execute(self, command: Sequence[str], *, stdin: bool, terminal: bool) -> Program:
-        """Starts a program. Raises InternalError with what a container runtime would say."""
+        """Starts a command in the container. Raises InternalError, worded as by a container runtime."""
         try:
             return await self._runner.converse(list(command), stdin=stdin, terminal=terminal)
         except (StartFailed, OSError) as error:
@@ -32,5 +32,5 @@ class ContainerAccess:
 
 
 def _failure(doing: str, error: Exception) -> InternalError:
-    what = f"error {doing} container: {error}"
-    return InternalError(f"Internal error occurred: {what}", details={"causes": [{"message": what}]})
+    message = f"error {doing} container: {error}"
+    return InternalError(f"Internal error occurred: {message}", details={"causes": [{"message": message}]})

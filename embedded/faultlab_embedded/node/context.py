@@ -40,11 +40,11 @@ class NodeContext:
     run: Path = RUN_DIRECTORY
     priorities: Priorities = field(default_factory=Priorities)
     eager_probes: asyncio.Lock = field(default_factory=asyncio.Lock)
-    """Containers take turns at it: see `probes.verdicts`."""
+    """The lock that rate-limits eager probes across all containers; see `probes.run_probe_loop`."""
 
     @property
     def address(self) -> str:
-        """The node's."""
+        """The node's IP address."""
         return self.bridge.node_address
 
     def log_directory(self, namespace: str, name: str, uid: str) -> Path:

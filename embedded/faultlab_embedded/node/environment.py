@@ -1,6 +1,6 @@
-"""A container's environment, computed from the pod and what it refers to.
+"""Computes a container's environment from the pod and the objects that it refers to.
 
-Pure but for the lookups passed in.
+No I/O, apart from the lookup function that is passed in.
 """
 
 from __future__ import annotations
@@ -14,13 +14,13 @@ from faultlab_embedded.node.node_object import capacity
 
 Object = Mapping[str, Any]
 Lookup = Callable[[str, str], Object | None]
-"""(`configmaps` or `secrets`, name in the pod's namespace) -> object or None."""
+"""Looks up (`configmaps` or `secrets`, name) in the pod's namespace. Returns the object or None."""
 
 _REFERENCE = re.compile(r"\$(\$|\(([^()$]*)\))")
 
 
 class ConfigError(Exception):
-    """The pod refers to something that is not there; the message names it (CreateContainerConfigError)."""
+    """The pod refers to something that does not exist. Reported as CreateContainerConfigError."""
 
 
 def expand(text: str, values: Mapping[str, str]) -> str:
@@ -35,12 +35,12 @@ def expand(text: str, values: Mapping[str, str]) -> str:
 
 
 def field_value(pod: Object, path: str) -> str:
-    """A field of the downward API. Raises ConfigError for one that does not exist."""
+    """Returns the value of a downward API field. Raises ConfigError for an unknown field."""
     meta, spec, status = pod["metadata"], pod.get("spec", {}), pod.get("status", {})
     subscript = re.fullmatch(r"metadata\.(labels|annotations)\['([^']+)'\]", path)
     if subscript:
         return str((meta.get(subscript.group(1)) or {}).get(subscript.group(2), ""))
-    simple: dict[str, Callable[[], str]] = {
+    getters: dict[str, Callable[[], str]] = {
         "metadata.name": lambda: meta["name"],
         "metadata.namespace": lambda: meta["namespace"],
         "metadata.uid": lambda: meta["uid"],
@@ -49,25 +49,26 @@ def field_value(pod: Object, path: str) -> str:
         "spec.nodeName": lambda: spec.get("nodeName", ""),
         "spec.serviceAccountName": lambda: spec.get("serviceAccountName", "default"),
         "status.podIP": lambda: status.get("podIP", ""),
-        "status.podIPs": lambda: ",".join(each["ip"] for each in status.get("podIPs") or ()),
+        "status.podIPs": lambda: ",".join(pod_ip["ip"] for pod_ip in status.get("podIPs") or ()),
         "status.hostIP": lambda: status.get("hostIP", ""),
         "status.hostIPs": lambda: status.get("hostIP", ""),
     }
-    if path not in simple:
+    if path not in getters:
         raise ConfigError(
-            f"fieldRef {path!r} is not a field of the downward API; use one of {', '.join(simple)}"
+            f"fieldRef {path!r} is not a field of the downward API; use one of {', '.join(getters)}"
         )
-    return str(simple[path]())
+    return str(getters[path]())
 
 
 def resource_value(pod: Object, container: Object, reference: Object) -> str:
-    """A `resourceFieldRef`: a container's request or limit divided by the divisor, rounded up.
+    """Resolves a `resourceFieldRef`: a container's request or limit divided by the divisor, rounded up.
 
-    It is about `container` unless it names another. Without a limit, the node's capacity is the limit.
+    It applies to `container` unless the reference names another. Without a limit, the node's capacity is the
+    limit.
     """
-    if named := reference.get("containerName"):
+    if container_name := reference.get("containerName"):
         containers = (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ()))
-        container = next((each for each in containers if each["name"] == named), {})
+        container = next((candidate for candidate in containers if candidate["name"] == container_name), {})
     kind, _, name = str(reference.get("resource", "")).partition(".")
     amount = ((container.get("resources") or {}).get(kind) or {}).get(name)
     if amount is None and kind == "limits":
@@ -79,7 +80,7 @@ def resource_value(pod: Object, container: Object, reference: Object) -> str:
 
 
 def service_links(name: str, address: str, ports: Sequence[Object]) -> dict[str, str]:
-    """The variables that announce a Service: `NAME_SERVICE_HOST` and so on, and those of Docker's links."""
+    """Returns a Service's variables: `NAME_SERVICE_HOST` and so on, and the Docker-style links."""
     prefix, host = _variable(name), f"[{address}]" if ":" in address else address
     links = {f"{prefix}_SERVICE_HOST": address}
     for port in ports:
@@ -106,7 +107,7 @@ _SUFFIX_MILLI = {
 
 
 def quantity_milli(text: str) -> int:
-    """A Kubernetes quantity (`100m`, `64Mi`) in thousandths. Raises ConfigError."""
+    """Parses a Kubernetes quantity (`100m`, `64Mi`) into thousandths. Raises ConfigError."""
     match = re.fullmatch(r"([0-9]+(?:\.[0-9]+)?)([A-Za-z]*)", text)
     if not match or match.group(2) not in _SUFFIX_MILLI:
         raise ConfigError(f"{text!r} is not a quantity such as 100m, 1, 64Mi")
@@ -120,17 +121,17 @@ def _pairs(values: Mapping[str, str] | None) -> str:
 def container_environment(
     pod: Object, container: Object, base: Mapping[str, str], lookup: Lookup
 ) -> dict[str, str]:
-    """`base`, then `envFrom`, then `env` in order, each able to refer to those before it.
+    """Returns a container's variables: `base`, then `envFrom`, then `env`. Raises ConfigError.
 
-    Raises ConfigError.
+    Each entry of `env` can refer to the variables before it.
     """
     env = dict(base)
     for source in container.get("envFrom") or ():
         env.update(_env_from(source, lookup))
-    for entry in container.get("env") or ():
-        value = _env_value(pod, container, entry, env, lookup)
+    for variable in container.get("env") or ():
+        value = _env_value(pod, container, variable, env, lookup)
         if value is not None:
-            env[entry["name"]] = value
+            env[variable["name"]] = value
     return env
 
 
@@ -177,9 +178,9 @@ def _data(resource: str, name: str, optional: bool, lookup: Lookup) -> dict[str,
 def object_data(resource: str, obj: Object) -> dict[str, bytes]:
     """Returns the data of a ConfigMap or Secret as bytes."""
     if resource == "secrets":
-        held = {key: base64.b64decode(value) for key, value in (obj.get("data") or {}).items()}
-        held.update({key: value.encode() for key, value in (obj.get("stringData") or {}).items()})
-        return held
-    held = {key: value.encode() for key, value in (obj.get("data") or {}).items()}
-    held.update({key: base64.b64decode(value) for key, value in (obj.get("binaryData") or {}).items()})
-    return held
+        data = {key: base64.b64decode(value) for key, value in (obj.get("data") or {}).items()}
+        data.update({key: value.encode() for key, value in (obj.get("stringData") or {}).items()})
+        return data
+    data = {key: value.encode() for key, value in (obj.get("data") or {}).items()}
+    data.update({key: base64.b64decode(value) for key, value in (obj.get("binaryData") or {}).items()})
+    return data

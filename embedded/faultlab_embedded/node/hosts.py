@@ -27,8 +27,11 @@ class _Entry:
 
 
 class HostsKeeper:
-    """Rewrites files in place: they are bind-mounted, and a file renamed over would not be seen in the
-    pods."""
+    """Keeps the pods' /etc/hosts files up to date.
+
+    Files are rewritten in place: they are bind-mounted, so pods would not see a file that was renamed over
+    them.
+    """
 
     def __init__(self, node_address: str) -> None:
         self._node_address = node_address
@@ -38,25 +41,25 @@ class HostsKeeper:
         self._scheduled = False
 
     def add(self, pod: Object, path: Path, address: str) -> None:
-        """Writes a pod's file now and keeps it from here on."""
+        """Writes a pod's hosts file now, and keeps it up to date from then on."""
         meta, spec = pod["metadata"], pod["spec"]
         hostname = spec.get("hostname") or meta["name"]
-        own: tuple[str, ...] = ()
+        own_names: tuple[str, ...] = ()
         if subdomain := spec.get("subdomain"):
-            own = (f"{hostname}.{subdomain}.{meta['namespace']}.svc.{names.CLUSTER_DOMAIN}",)
+            own_names = (f"{hostname}.{subdomain}.{meta['namespace']}.svc.{names.CLUSTER_DOMAIN}",)
         aliases = tuple(
-            (each["ip"], tuple(each.get("hostnames") or ())) for each in spec.get("hostAliases") or ()
+            (alias["ip"], tuple(alias.get("hostnames") or ())) for alias in spec.get("hostAliases") or ()
         )
-        entry = _Entry(path, meta["namespace"], hostname, address, own, aliases)
+        entry = _Entry(path, meta["namespace"], hostname, address, own_names, aliases)
         self._entries[meta["uid"]] = entry
         _write_in_place(path, self._text(entry))
 
     def remove(self, uid: str) -> None:
-        """The pod is gone."""
+        """Stops updating the file of a pod that is gone."""
         self._entries.pop(uid, None)
 
     def endpoints_changed(self, event: str, endpoints: Object) -> None:
-        """An event of the watch on Endpoints. Files follow within some milliseconds."""
+        """Handles a watch event on Endpoints. The files are updated within a few milliseconds."""
         key = (endpoints["metadata"]["namespace"], endpoints["metadata"]["name"])
         if event == "DELETED":
             self._endpoints.pop(key, None)
@@ -65,13 +68,13 @@ class HostsKeeper:
         self._schedule()
 
     def set_cluster_ips(self, addresses: Mapping[tuple[str, str], str]) -> None:
-        """The addresses of all Services that have one, by namespace and name."""
+        """Sets the addresses of all Services that have one, by (namespace, name)."""
         if addresses != self._cluster_ips:
             self._cluster_ips = addresses
             self._schedule()
 
     def cluster_ip(self, service: Object) -> str:
-        """The address that a Service's name resolves to, or is about to; empty if it is headless."""
+        """Returns the address that a Service's name resolves to, or soon will; "" if it is headless."""
         stored = service["spec"].get("clusterIP")
         return "" if stored in (None, "", "None") else str(self._cluster_ips.get(key_of(service), stored))
 
@@ -90,8 +93,12 @@ class HostsKeeper:
         lines = names.service_lines(self._endpoints.values(), entry.namespace, self._cluster_ips)
         api = (self._node_address, names.names_of("kubernetes", "default", entry.namespace))
         # On a cluster the hosts file comes before DNS, so an alias hides a Service of the same name.
-        hidden = {name for _, hostnames in entry.aliases for name in hostnames}
-        services = [(ip, tuple(name for name in known if name not in hidden)) for ip, known in (api, *lines)]
+        hidden: set[str] = set()
+        for _, hostnames in entry.aliases:
+            hidden.update(hostnames)
+        services: list[names.Line] = []
+        for ip, service_names in (api, *lines):
+            services.append((ip, tuple(name for name in service_names if name not in hidden)))
         return names.hosts_file(
             [*entry.aliases, *services],
             hostname=entry.hostname,

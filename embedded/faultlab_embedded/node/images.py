@@ -18,7 +18,10 @@ from faultlab_embedded.node.runtime.rootfs import OWN_DIRECTORIES
 
 @dataclass(frozen=True, slots=True)
 class ImageTable:
-    """The first match in `images` counts. Other names are pulled if there are `settings`."""
+    """Maps image names to images.
+
+    The first match in `images` wins; others are pulled if `settings` is set.
+    """
 
     images: tuple[Image, ...]
     settings: ImageSettings | None = None
@@ -32,9 +35,9 @@ class ImageTable:
         if self.settings is not None:
             from faultlab_embedded.images.resolver import Resolver  # Deferred to keep start-up fast.
 
-            found = Resolver(self.settings).resolve(name)
+            resolution = Resolver(self.settings).resolve(name)
             # The scripts that adapt a program to containers must not shadow it outside of one.
-            return replace(found.image(), path=tuple(found.directories), entrypoint=())
+            return replace(resolution.image(), path=tuple(resolution.directories), entrypoint=())
         known = ", ".join(image.pattern for image in self.images) or "none"
         raise UnknownImage(
             f'failed to resolve image "{name}": the embedded world has no registry, only local programs;'
@@ -58,16 +61,22 @@ def default_table(project: str, installer: Sequence[str] = ()) -> ImageTable:
 
 
 def environment_image(pattern: str) -> Image:
+    """Returns an image for `pattern` that runs the programs of this Python environment."""
     return Image(pattern, (os.path.join(sys.prefix, "bin"),), this_environment())
 
 
 def this_environment() -> tuple[str, ...]:
-    """The directories that programs of the running interpreter's environment need.
+    """Returns the directories that the programs of this Python environment need.
 
-    The directory of the running script is on `sys.path` too; it is no part of the environment.
+    The running script's directory is on `sys.path` too, but is not part of the environment.
     """
     script = os.path.dirname(os.path.abspath(sys.argv[0]))
-    wanted = {sys.prefix, sys.base_prefix, os.path.dirname(os.path.realpath(sys.executable))}
-    wanted.update(path for path in sys.path if os.path.isdir(path) and os.path.abspath(path) != script)
-    paths = sorted({os.path.abspath(path) for path in wanted} - set(OWN_DIRECTORIES) - {"/"})
-    return tuple(path for path in paths if not any(path.startswith(other + "/") for other in paths))
+    needed = {sys.prefix, sys.base_prefix, os.path.dirname(os.path.realpath(sys.executable))}
+    needed.update(path for path in sys.path if os.path.isdir(path) and os.path.abspath(path) != script)
+    paths = sorted({os.path.abspath(path) for path in needed} - set(OWN_DIRECTORIES) - {"/"})
+    outermost: list[str] = []
+    for path in paths:
+        is_nested = any(path.startswith(other + "/") for other in paths)
+        if not is_nested:
+            outermost.append(path)
+    return tuple(outermost)

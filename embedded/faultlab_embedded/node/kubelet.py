@@ -1,4 +1,7 @@
-"""The node: takes every pod, runs it, and reports; see the package's docstring for what a pod gets."""
+"""The kubelet: admits every pod, runs it and reports its status.
+
+The package's docstring lists its features.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ log = logging.getLogger(__name__)
 
 
 async def follow(registry: Registry, resource: str, handler: Handler) -> None:
-    """Feeds a watch to `handler`, for ever."""
+    """Passes every watch event of a resource to `handler`, until cancelled."""
     async for event, obj in registry.watch_forever(resource):
         result = handler(event, obj)
         if result is not None:
@@ -38,9 +41,9 @@ async def follow(registry: Registry, resource: str, handler: Handler) -> None:
 
 
 class Kubelet:
-    """Runs all pods of the registry.
+    """Runs all pods of the registry, and serves as the API server's `NodeBackend`.
 
-    `start` once; `shut_down` once. Serves as the API server's `NodeBackend`.
+    Call `start` and `shut_down` once each.
     """
 
     def __init__(self, context: NodeContext, static_pods: Sequence[Object]) -> None:
@@ -53,10 +56,10 @@ class Kubelet:
         self._node = NodeObject(context.registry, context.address)
         self._stopping = False
 
-    # Life
+    # Lifecycle
 
     def start(self) -> None:
-        """Begins; returns at once."""
+        """Registers the node, creates the static pods, and starts the watches in the background."""
         self._sweep()
         self._node.register()
         self._static.create()
@@ -70,7 +73,7 @@ class Kubelet:
         self._spawn(self._node.beat())
 
     async def wait_for_static_pods(self) -> None:
-        """Returns once every static pod has begun: see `PodWorker.begun`."""
+        """Waits until every static pod has begun; see `PodWorker.has_begun`."""
         if self._static_run():
             return
         async for _ in self._registry.watch("pods"):  # every change of a container changes its pod
@@ -78,8 +81,7 @@ class Kubelet:
                 return
 
     async def shut_down(self, grace_s: float) -> None:
-        """Stops all pods within about `grace_s` seconds; their objects stay for the next life of the
-        world."""
+        """Stops all pods within about `grace_s` seconds. Their objects remain for the world's next start."""
         self._stopping = True
         for task in self._tasks:
             task.cancel()
@@ -94,7 +96,7 @@ class Kubelet:
         self._tasks.append(task)
 
     def _static_run(self) -> bool:
-        running = {(w.namespace, w.name) for w in self._workers.values() if w.begun()}
+        running = {(worker.namespace, worker.name) for worker in self._workers.values() if worker.begun()}
         return self._static.names <= running
 
     def _sweep(self) -> None:
@@ -104,12 +106,12 @@ class Kubelet:
             meta = pod["metadata"]
             if "deletionTimestamp" in meta and (pod.get("status") or {}).get("phase") in _FINAL_PHASES:
                 self._registry.delete("pods", meta["namespace"], meta["name"], grace_seconds=0)
-        known = {pod["metadata"]["uid"] for pod in self._registry.list("pods")}
+        pod_uids = {pod["metadata"]["uid"] for pod in self._registry.list("pods")}
         self._context.claims.sweep()
         for folder in ("pods", "logs"):
             root = self._context.home / folder
             for directory in root.iterdir() if root.is_dir() else ():
-                if directory.name.rpartition("_")[2] not in known:
+                if directory.name.rpartition("_")[2] not in pod_uids:
                     shutil.rmtree(directory, ignore_errors=True)
 
     # Events
@@ -155,12 +157,13 @@ class Kubelet:
         asyncio.get_running_loop().run_in_executor(None, shutil.rmtree, directory, True)
 
     def _take(self, pod: Object) -> None:
+        """Starts a worker for a pod that is bound to this node, unless the pod has already finished."""
         if self._stopping or (pod.get("status") or {}).get("phase") in _FINAL_PHASES:
             return
         uid = pod["metadata"]["uid"]
         worker = self._workers[uid] = PodWorker(self._context, pod)
-        life = self._lives[uid] = asyncio.create_task(worker.run())
-        life.add_done_callback(lambda _: self._ended(worker))
+        task = self._lives[uid] = asyncio.create_task(worker.run())
+        task.add_done_callback(lambda _: self._ended(worker))
         if "deletionTimestamp" in pod["metadata"]:
             worker.stop(0)
 
@@ -186,7 +189,7 @@ class Kubelet:
         timestamps: bool,
         since: datetime | None,
     ) -> AsyncIterator[bytes]:
-        """The output of a container's current run (or the one before), as `NodeBackend` says."""
+        """Yields the output of a container's current or previous run; see `NodeBackend.logs`."""
         record = self._registry.record("pods", namespace, name)
         directory = self._context.log_directory(namespace, name, record.uid) / container
         runs = sorted(int(file.stem) for file in directory.glob("*.log"))
@@ -196,18 +199,22 @@ class Kubelet:
             # A run has its file before the status counts it, and clients go by the status.
             runs = [run for run in runs if run <= runner.state.restarts]
         if len(runs) < (2 if previous else 1):
-            what = f'previous terminated container "{container}"' if previous else f'container "{container}"'
-            raise BadRequest(f'{what} in pod "{name}" is waiting to start: {_waits_for(record, container)}')
+            subject = (
+                f'previous terminated container "{container}"' if previous else f'container "{container}"'
+            )
+            raise BadRequest(
+                f'{subject} in pod "{name}" is waiting to start: {_waits_for(record, container)}'
+            )
         path = directory / f"{runs[-2 if previous else -1]}.log"
-        log_now = runner.log if runner and runner.log and runner.log.path == path else None
+        open_log = runner.log if runner and runner.log and runner.log.path == path else None
         lines = logs.read(
-            path, log_now, follow=follow, tail_lines=tail_lines, timestamps=timestamps, since=since
+            path, open_log, follow=follow, tail_lines=tail_lines, timestamps=timestamps, since=since
         )
-        async for piece in lines:
-            yield piece
+        async for chunk in lines:
+            yield chunk
 
     def container(self, namespace: str, pod: str, container: str) -> ContainerAccess:
-        """Into a container that runs. Raises BadRequest that says why it does not."""
+        """Returns access to a running container. Raises BadRequest with the reason if it is not running."""
         record = self._registry.record("pods", namespace, pod)
         worker = self._workers.get(record.uid)
         runner = worker.runner(container) if worker else None
@@ -218,7 +225,7 @@ class Kubelet:
         return ContainerAccess(runner)
 
     def pod(self, namespace: str, pod: str) -> PodWorker:
-        """A pod that runs, for its ports. Raises NotFound, or ServiceUnavailable."""
+        """Returns a running pod's worker, to reach its ports. Raises NotFound or ServiceUnavailable."""
         found = self._registry.get("pods", namespace, pod)
         worker = self._workers.get(found["metadata"]["uid"])
         if worker is None or not worker.reachable:
@@ -228,27 +235,30 @@ class Kubelet:
         return worker
 
     def address(self, namespace: str, pod: str) -> str:
-        """The pod's address. Raises NotFound, or ServiceUnavailable where it has none (yet, or any more)."""
+        """Returns the pod's address. Raises NotFound, or ServiceUnavailable if it currently has none."""
         return self.pod(namespace, pod).address
 
 
 def _waits_for(record: Record, container: str) -> str:
-    """The reason that a container's status gives for not having run."""
+    """Returns the reason in a container's status for why it has not run yet."""
     waiting = _state(record, container).get("waiting") or {}
     return str(waiting.get("reason") or "it has not run before")
 
 
 def _why_idle(record: Record, container: str) -> str:
-    """The reason that a container's status gives for not running now."""
+    """Returns the reason in a container's status for why it is not running now."""
     state = _state(record, container)
     return str((state.get("waiting") or state.get("terminated") or {}).get("reason") or "it is being started")
 
 
 def _state(record: Record, container: str) -> Object:
     status = record.decode().get("status") or {}
-    for entry in (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())):
-        if entry["name"] == container:
-            return dict(entry["state"])
+    for container_status in (
+        *(status.get("containerStatuses") or ()),
+        *(status.get("initContainerStatuses") or ()),
+    ):
+        if container_status["name"] == container:
+            return dict(container_status["state"])
     return {"waiting": {"reason": "PodInitializing"}}
 
 

@@ -24,11 +24,11 @@ BATCH_INTERVAL_S = 0.25
 """A busy log is sent this often, since sending each line by itself would cost more than writing it."""
 LAST_LINES = 80
 LAST_BYTES = 2048
-"""kubelet's bounds of a termination message that is taken from the log."""
+"""The kubelet's limits on a termination message that is taken from the log."""
 
 
 class ContainerLog:
-    """Takes the output of one run of a container; readers may follow while it is written."""
+    """Writes the output of one run of a container to its log file. Readers may follow it meanwhile."""
 
     def __init__(self, path: Path) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -42,7 +42,7 @@ class ContainerLog:
         self.closed = False
 
     def feed(self, stream: str, data: bytes) -> None:
-        """Bytes of a stream; empty ones end it. The log closes when both streams have ended."""
+        """Appends data from a stream. Empty data ends the stream, and the log closes when both have ended."""
         pending = self._partial.setdefault(stream, bytearray())
         pending += data
         now = _stamp(datetime.now(UTC))
@@ -72,7 +72,7 @@ class ContainerLog:
             self._wake()
 
     async def wait_for_more(self) -> None:
-        """Returns once something was written, or the log closed, after the call."""
+        """Waits until more is written or the log is closed."""
         await self._grown.wait()
 
     async def wait_for_batch(self) -> None:
@@ -104,7 +104,7 @@ class ContainerLog:
 
 
 def _stamp(moment: datetime) -> bytes:
-    """A time in UTC as lines begin with it; sorts as the times do."""
+    """Formats a UTC time as the prefix of a log line. Prefixes sort chronologically."""
     return moment.strftime("%Y-%m-%dT%H:%M:%S.%fZ").encode()
 
 
@@ -127,12 +127,12 @@ def remove(path: Path) -> None:
 
 
 def render(line: bytes, timestamps: bool) -> bytes:
-    """A stored line as `kubectl logs` shows it."""
+    """Converts a stored line to the form that `kubectl logs` shows."""
     time, _, rest = line.partition(b" ")
     _, _, rest = rest.partition(b" ")
-    whole, _, text = rest.partition(b" ")
+    tag, _, text = rest.partition(b" ")
     head = time + b" " if timestamps else b""
-    return head + text + (b"\n" if whole == b"F" else b"")
+    return head + text + (b"\n" if tag == b"F" else b"")
 
 
 def _stored_lines(path: Path) -> Iterator[bytes]:
@@ -143,7 +143,7 @@ def _stored_lines(path: Path) -> Iterator[bytes]:
 
 
 def last_words(path: Path) -> str:
-    """The end of the log as a container's termination message has it: at most 80 lines and 2048 bytes."""
+    """Returns the end of the log for a termination message: at most 80 lines and 2048 bytes."""
     lines = deque(_stored_lines(path), maxlen=LAST_LINES)
     text = b"".join(render(line, timestamps=False) for line in lines)
     return text[-LAST_BYTES:].decode(errors="replace")
@@ -158,17 +158,19 @@ async def read(
     timestamps: bool,
     since: datetime | None = None,
 ) -> AsyncIterator[bytes]:
-    """Yields the log so far, limited by `since` and `tail_lines` if given; with `follow` and an open `log`
-    also what comes."""
+    """Yields the log so far, limited by `since` and `tail_lines` if given.
+
+    With `follow`, it continues with new output until `log` is closed.
+    """
     with closing(_Reader(path, timestamps, since)) as reader:
         if tail_lines is not None:
             reader.seek_to_tail(tail_lines)
         is_batching = False
         while True:
-            if (piece := reader.read()) is not None:
+            if (chunk := reader.read()) is not None:
                 is_batching = True
-                if piece:
-                    yield piece
+                if chunk:
+                    yield chunk
                 else:
                     await asyncio.sleep(0)
                 if not follow and reader.has_read_backlog:
@@ -183,7 +185,7 @@ async def read(
 
 
 class _Reader:
-    """Reads a log in bounded pieces, across rotations, and also after its files were deleted."""
+    """Reads a log in bounded chunks, across rotations, and even after its files are deleted."""
 
     def __init__(self, path: Path, timestamps: bool, since: datetime | None) -> None:
         self._path = path
@@ -198,7 +200,7 @@ class _Reader:
 
     @property
     def has_read_backlog(self) -> bool:
-        """Whether everything has been read that the log had when it was opened."""
+        """Whether everything that the log contained when it was opened has been read."""
         return self._backlog_bytes <= 0
 
     def close(self) -> None:
@@ -227,13 +229,13 @@ class _Reader:
         return None
 
     def _render(self, lines: list[bytes]) -> bytes:
-        pieces = []
+        chunks: list[bytes] = []
         for line in lines:
             if line >= self._oldest:
                 # As with a kubelet, only the first piece of an overlong line has a timestamp.
-                pieces.append(render(line.rstrip(b"\n"), self._timestamps and self._starts_line))
-                self._starts_line = pieces[-1].endswith(b"\n")
-        return b"".join(pieces)
+                chunks.append(render(line.rstrip(b"\n"), self._timestamps and self._starts_line))
+                self._starts_line = chunks[-1].endswith(b"\n")
+        return b"".join(chunks)
 
     def _open_successor(self) -> bool:
         with suppress(FileNotFoundError):

@@ -21,7 +21,7 @@ _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 def capacity() -> dict[str, str]:
-    """The machine's resources, as quantities."""
+    """Returns the machine's CPU, memory and pod capacity, as quantities."""
     memory_kib = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // 1024
     return {"cpu": str(os.cpu_count() or 1), "memory": f"{memory_kib}Ki", "pods": "250"}
 
@@ -40,7 +40,7 @@ class NodeObject:
         }
 
     def mismatch(self, selector: Mapping[str, str]) -> str:
-        """The first entry of a nodeSelector that the node does not have, empty if it has all.
+        """Returns the first `key=value` of a nodeSelector that the node lacks, or "" if it has all.
 
         Labels that were added to the Node object count.
         """
@@ -49,7 +49,7 @@ class NodeObject:
         return next((f"{key}={value}" for key, value in selector.items() if labels.get(key) != value), "")
 
     def register(self) -> None:
-        """Creates the object, or brings the one of an earlier life up to date."""
+        """Creates the Node object, or updates the one from the world's previous run."""
         if self._registry.find("nodes", None, NODE_NAME) is None:
             node = {
                 "apiVersion": "v1",
@@ -60,7 +60,7 @@ class NodeObject:
         self._registry.patch("nodes", None, NODE_NAME, {"status": self._status()}, "status")
 
     async def beat(self) -> None:
-        """Renews the Lease in kube-node-lease, for ever."""
+        """Renews the node's Lease in kube-node-lease periodically, until cancelled."""
         while True:
             with suppress(ApiError):
                 self._renew()

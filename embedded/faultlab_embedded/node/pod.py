@@ -52,19 +52,21 @@ class PodWorker:
         policy = spec.get("restartPolicy") or "Always"
         init_policy = "Never" if policy == "Never" else "OnFailure"
         self._init = [
-            ContainerRunner(context, self, c, "Always" if is_sidecar(c) else init_policy, init=True)
-            for c in spec.get("initContainers") or ()
+            ContainerRunner(
+                context, self, container, "Always" if is_sidecar(container) else init_policy, init=True
+            )
+            for container in spec.get("initContainers") or ()
         ]
-        self._main = [ContainerRunner(context, self, c, policy) for c in spec["containers"]]
+        self._main = [ContainerRunner(context, self, container, policy) for container in spec["containers"]]
         self._stop_asked = asyncio.Event()
-        """No container may start any more."""
+        """Set once no further container may start."""
         self._deleted = asyncio.Event()
         self._deadline: asyncio.TimerHandle | None = None
         self._expired = False
         self._left = asyncio.Event()
         self._sources_changed = asyncio.Event()
         self._lacking = False
-        """A volume's source is not there."""
+        """Whether a volume's source does not exist yet."""
         self._keep_object = False
         self._start_time = (pod.get("status") or {}).get("startTime") or now()
         self._written: tuple[dict[str, Any], str] | None = None
@@ -79,45 +81,45 @@ class PodWorker:
     def pod(self) -> Object:
         """The pod with its address, which its stored status may not have yet."""
         status = {**(self._pod.get("status") or {}), "podIP": self._pod_ip, "hostIP": self._context.address}
-        status["podIPs"] = [{"ip": each} for each in (self._pod_ip, *self._more_ips)]
+        status["podIPs"] = [{"ip": address} for address in (self._pod_ip, *self._more_ips)]
         return {**self._pod, "status": status}
 
     @property
     def namespaces(self) -> Mapping[str, int]:
-        """Descriptors of the sandbox; none with hostNetwork."""
+        """The descriptors of the sandbox's namespaces; empty with hostNetwork."""
         return self._sandbox.namespaces if self._sandbox else {}
 
     @property
     def address(self) -> str:
-        """Returns the pod's address; empty before it has a sandbox."""
+        """The pod's address; empty until it has a sandbox."""
         return self._pod_ip
 
     @property
     def reachable(self) -> bool:
-        """Whether it has its address now."""
+        """Whether the pod currently has its address."""
         return bool(self._pod_ip) and not self._left.is_set()
 
     async def connect(self, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """A connection to a port on the loopback that its containers share. Raises OSError."""
+        """Connects to a port on the loopback that the pod's containers share. Raises OSError."""
         if not self.reachable:
             raise ConnectionError("the pod is not running")
         network = self._sandbox.namespaces["net"] if self._sandbox else None
         return await asyncio.open_connection(sock=await dial(network, port))
 
     async def ended(self) -> None:
-        """Returns when the pod has lost its network."""
+        """Waits until the pod has lost its network."""
         await self._left.wait()
 
     def lookup(self, resource: str, name: str) -> Object | None:
-        """An object of the pod's namespace."""
+        """Returns an object from the pod's namespace, or None."""
         found = self._context.registry.find(resource, self.namespace, name)
         return found.decode() if found else None
 
     def binds(self, container: Object, env: Mapping[str, str]) -> list[Bind]:
-        """The container's volumes and the pod's files in /etc."""
+        """Returns the bind mounts for a container's volumes and for the pod's files in /etc."""
         volumes = self._volumes.binds(self._pod, container, env)
-        taken = {bind.target.rstrip("/") for bind in volumes}
-        return [*(bind for bind in self._etc if bind.target not in taken), *volumes]
+        mounted_paths = {bind.target.rstrip("/") for bind in volumes}
+        return [*(bind for bind in self._etc if bind.target not in mounted_paths), *volumes]
 
     def image_directory(self, container: str) -> Path:
         return self._volumes.image_directory(container)
@@ -134,7 +136,7 @@ class PodWorker:
     # Calls from the node
 
     def update(self, pod: Object) -> None:
-        """The object changed in the API."""
+        """Applies a new version of the pod's object from the API."""
         if int(pod["metadata"]["resourceVersion"]) < int(self._pod["metadata"]["resourceVersion"]):
             return  # Writing the status has already shown a later state.
         self._pod = dict(pod)
@@ -145,15 +147,17 @@ class PodWorker:
             self._volumes.refresh(self.pod)
 
     def source_changed(self, resource: str, name: str) -> None:
-        """A ConfigMap or Secret of the namespace changed."""
+        """Refreshes the volumes after a ConfigMap or Secret of the pod's namespace has changed."""
         self._sources_changed.set()
         if self._etc and self._volumes.refers_to(self._pod, resource, name):
             self._volumes.refresh(self.pod)
 
     def stop(self, grace_s: float, *, keep_object: bool = False) -> None:
-        """Ends the pod: SIGTERM now, SIGKILL after the grace. A later call can only shorten it.
+        """Stops the pod: SIGTERM now, SIGKILL after the grace period. A later call can only shorten the
+        period.
 
-        `keep_object`: the world stops, the pod itself stays in the API and runs again with the next world.
+        `keep_object` is for a shutdown of the world: the pod stays in the API, and runs again on the next
+        start.
         """
         self._keep_object = self._keep_object or keep_object
         self._stop_asked.set()
@@ -161,18 +165,21 @@ class PodWorker:
         self._stop_containers(grace_s)
 
     def runner(self, container: str) -> ContainerRunner | None:
-        """The runner of a container or init container."""
+        """Returns the runner of the named container or init container, or None."""
         for runner in (*self._init, *self._main):
             if runner.state.name == container:
                 return runner
         return None
 
     def begun(self) -> bool:
-        """Whether every container has been started (not: is ready), or the pod waits for something that is
-        not there yet, as a Secret that another pod makes."""
+        """Returns whether every container is running (not necessarily ready), or a volume's source is
+        missing.
+
+        The missing source may be a Secret that another pod creates.
+        """
         return self._lacking or all(runner.state.running for runner in self._main)
 
-    # Life
+    # Lifecycle
 
     async def run(self) -> None:
         """Runs the pod's lifecycle, from volume setup to cleanup."""
@@ -195,10 +202,11 @@ class PodWorker:
                 await asyncio.to_thread(self._volumes.remove)
                 await self._context.claims.released(self.uid)
             finally:
-                # Whatever was left behind: an object that stays would be Terminating for ever.
+                # Delete the object even if cleanup failed, or it would stay Terminating for ever.
                 self._delete_object()
 
     async def _lead(self) -> None:
+        """Sets up the volumes and the sandbox, and runs the containers until they finish or are stopped."""
         self._resume()
         self._publish()
         self._set_deadline()
@@ -216,8 +224,10 @@ class PodWorker:
                 self._stop_containers(self._grace_s)
 
     async def _initialize(self, sidecars: asyncio.TaskGroup) -> bool:
-        """Runs each init container to its end, or until it has started if it is a sidecar. False if one of
-        them failed for good or the pod is to stop."""
+        """Runs each init container to completion, or until it has started if it is a sidecar.
+
+        Returns False if one failed for good, or if the pod is stopping.
+        """
         for runner in self._init:
             if runner.state.sidecar:
                 sidecars.create_task(runner.run())
@@ -229,21 +239,21 @@ class PodWorker:
         return True
 
     def _stop_containers(self, grace_s: float) -> None:
-        """Sidecars stop after all others, the last one first."""
-        before = [runner for runner in (*self._init, *self._main) if not runner.state.sidecar]
-        for runner in before:
+        """Stops all containers. Sidecars stop after the others, in reverse order."""
+        stopped_earlier = [runner for runner in (*self._init, *self._main) if not runner.state.sidecar]
+        for runner in stopped_earlier:
             runner.stop(grace_s)
         for runner in reversed(self._init):
             if runner.state.sidecar:
-                runner.stop(grace_s, after=tuple(before))
-                before.append(runner)
+                runner.stop(grace_s, after=tuple(stopped_earlier))
+                stopped_earlier.append(runner)
 
     @property
     def _grace_s(self) -> float:
         return float(self._pod["spec"].get("terminationGracePeriodSeconds", 30))
 
     def _follow_spec(self) -> None:
-        """Of a running pod's spec, only images and the deadline can change."""
+        """Applies changes to the images and the deadline, the only changes that affect a running pod."""
         spec = self._pod["spec"]
         containers = (*(spec.get("initContainers") or ()), *spec["containers"])
         for runner, container in zip((*self._init, *self._main), containers, strict=True):
@@ -265,16 +275,21 @@ class PodWorker:
         self._stop_containers(self._grace_s)
 
     def _resume(self) -> None:
-        """Init containers run again, as in any new sandbox: what they put into an emptyDir is gone."""
+        """Restores the containers' states from the pod's status, after a restart of the world.
+
+        Init containers run again, as in any new sandbox, since what they put into an emptyDir is gone.
+        """
         status = self._pod.get("status") or {}
         for runners, key in ((self._main, "containerStatuses"), (self._init, "initContainerStatuses")):
-            again = runners is self._init and not all(runner.state.final for runner in self._main)
-            before = {entry["name"]: entry for entry in status.get(key) or ()}
+            rerun = runners is self._init and not all(runner.state.final for runner in self._main)
+            previous = {
+                container_status["name"]: container_status for container_status in status.get(key) or ()
+            }
             for runner in runners:
-                runner.resume(before.get(runner.state.name, {}), again=again)
+                runner.resume(previous.get(runner.state.name, {}), again=rerun)
 
     async def _make_volumes(self) -> None:
-        complained = ""
+        last_error = ""
         while not self._stop_asked.is_set():
             try:
                 self._sources_changed.clear()
@@ -283,8 +298,8 @@ class PodWorker:
                 return
             except ConfigError as error:
                 self._lacking = True
-                if str(error) != complained:
-                    complained = str(error)
+                if str(error) != last_error:
+                    last_error = str(error)
                     self._context.recorder.warning(self._pod, "FailedMount", f"MountVolume failed: {error}")
             await self._wait(self._stop_asked, self._sources_changed)
 
@@ -310,7 +325,7 @@ class PodWorker:
         self._volumes.refresh(self.pod)  # downward files may show the address
 
     async def _create_sandbox(self, hostname: str) -> Sandbox | None:
-        """Tries until it works or the pod is to stop (None)."""
+        """Creates the sandbox, retrying on errors. Returns None if the pod is stopped first."""
         while not self._stop_asked.is_set():
             try:
                 return await self._context.bridge.create(hostname)

@@ -33,7 +33,7 @@ ProcessT = TypeVar("ProcessT", bound=_Process)
 
 
 def niceness_of(pod: Mapping[str, Any]) -> int:
-    """0 for the pods that kubelet counts as critical: static pods, and those of a system priority class."""
+    """Returns a pod's niceness on a crowded node: 0 for static pods and system priority classes."""
     static = MIRROR in (pod["metadata"].get("annotations") or {})
     return 0 if static or pod["spec"].get("priorityClassName") in _CRITICAL_CLASSES else ORDINARY_NICENESS
 
@@ -43,7 +43,7 @@ class Priorities:
 
     def __init__(self) -> None:
         self._ordinary = 0
-        """The ordinary containers that are starting or running."""
+        """The number of ordinary containers that are starting or running."""
         self._at_full_weight: dict[int, _Process] = {}
 
     def niceness(self, pod: Mapping[str, Any]) -> int:

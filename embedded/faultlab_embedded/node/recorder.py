@@ -27,11 +27,11 @@ class Recorder:
         self._known: OrderedDict[tuple[str, ...], str] = OrderedDict()
 
     def normal(self, obj: Object, reason: str, message: str, field_path: str = "") -> None:
-        """Something went as it should."""
+        """Records an Event of type Normal about an object."""
         self._record(obj, "Normal", reason, message, field_path)
 
     def warning(self, obj: Object, reason: str, message: str, field_path: str = "") -> None:
-        """Records a warning event."""
+        """Records an Event of type Warning about an object."""
         self._record(obj, "Warning", reason, message, field_path)
 
     def _record(self, obj: Object, kind: str, reason: str, message: str, field_path: str) -> None:
@@ -49,6 +49,7 @@ class Recorder:
             self._known.popitem(last=False)
 
     def _repeat(self, namespace: str, name: str) -> bool:
+        """Increments the count of an existing Event. Returns False if the Event no longer exists."""
         try:
             event = self._registry.get("events", namespace, name)
         except NotFound:

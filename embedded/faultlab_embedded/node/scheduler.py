@@ -36,7 +36,9 @@ def schedule(registry: Registry, recorder: Recorder, node: NodeObject, pod: Obje
 def _unschedulable(registry: Registry, recorder: Recorder, pod: Object, mismatch: str) -> None:
     message = f"0/1 nodes are available: the only node, {NODE_NAME}, does not match {mismatch}"
     conditions = (pod.get("status") or {}).get("conditions") or ()
-    if any(c["type"] == "PodScheduled" and c.get("message") == message for c in conditions):
+    if any(
+        existing["type"] == "PodScheduled" and existing.get("message") == message for existing in conditions
+    ):
         return
     recorder.warning(pod, "FailedScheduling", message)
     condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}

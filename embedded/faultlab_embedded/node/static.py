@@ -20,10 +20,10 @@ log = logging.getLogger(__name__)
 
 
 class StaticPods:
-    """Sees to it that each static pod has its object; one that is deleted comes back as a new pod.
+    """Maintains a mirror pod for each static pod. A deleted one is recreated as a new pod.
 
-    Unlike kubelet's, a mirror pod has the name that its manifest says, without the node's, and deleting it
-    restarts the pod.
+    Unlike the kubelet's, a mirror pod has the name from its manifest, without the node's name, and deleting
+    it restarts the pod.
     """
 
     def __init__(self, registry: Registry, pods: Sequence[Object]) -> None:
@@ -32,11 +32,11 @@ class StaticPods:
 
     @property
     def names(self) -> set[tuple[str, str]]:
-        """(namespace, name) of each."""
+        """The (namespace, name) of each static pod."""
         return set(self._pods)
 
     def create(self) -> None:
-        """Replaces what an earlier life of the world left by pods as they are wanted now."""
+        """Creates the mirror pods, replacing those from the world's previous run."""
         for old in self._registry.list("pods"):
             if MIRROR in (old["metadata"].get("annotations") or {}):
                 namespace, name = self._key(old)
@@ -45,10 +45,10 @@ class StaticPods:
             self._create(pod)
 
     def deleted(self, pod: Object) -> None:
-        """A pod was deleted from the API; if it was one of these, it is made anew."""
-        wanted = self._pods.get(self._key(pod))
-        if wanted is not None:
-            asyncio.get_running_loop().call_soon(self._recreate, wanted)
+        """Handles a pod's deletion from the API, by recreating it if it is a static pod."""
+        manifest = self._pods.get(self._key(pod))
+        if manifest is not None:
+            asyncio.get_running_loop().call_soon(self._recreate, manifest)
 
     def _recreate(self, pod: Object) -> None:
         namespace, name = self._key(pod)

@@ -18,12 +18,12 @@ DEADLINE_EXCEEDED = ("DeadlineExceeded", "Pod was active on the node longer than
 
 
 def now() -> str:
-    """The time of statuses: UTC, whole seconds."""
+    """Returns the current time as statuses write it: RFC 3339, UTC, whole seconds."""
     return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def waiting(reason: str, message: str = "") -> dict[str, Any]:
-    """A container's state before it runs, or between two runs."""
+    """Builds a container's `waiting` state, for before its first run or between two runs."""
     body = {"reason": reason}
     if message:
         body["message"] = message
@@ -47,13 +47,13 @@ class ContainerState:
     last: dict[str, Any] = field(default_factory=dict)
     container_id: str = ""
     user: tuple[int, int] | None = None
-    """User and group ID of its latest run."""
+    """The user and group ID of the latest run."""
     restarts: int = 0
     started: bool = False
-    """Runs, and its startup probe (if any) has succeeded."""
+    """Whether the container is running and has passed its startup probe, if it has one."""
     ready: bool = False
     final: bool = False
-    """Ended and will not be started again."""
+    """Whether the container has terminated and will not be restarted."""
     substitution: str = ""
     """Explains why the program's version differs from the image's tag; empty if it does not."""
 
@@ -75,7 +75,7 @@ class ContainerState:
         return "waiting" not in self.state or bool(self.last)
 
     def to_wire(self, container: Object) -> dict[str, Any]:
-        """An entry of `containerStatuses`; `container` is its spec."""
+        """Builds the container's entry in `containerStatuses`. `container` is its spec."""
         wire: dict[str, Any] = {
             "name": self.name,
             "image": self.image,
@@ -100,15 +100,15 @@ class ContainerState:
 
 
 def _mount(mount: Object) -> dict[str, Any]:
-    shown = {"name": mount["name"], "mountPath": mount["mountPath"]}
+    status = {"name": mount["name"], "mountPath": mount["mountPath"]}
     if mount.get("readOnly"):
         recursive = "Enabled" if mount.get("recursiveReadOnly") in ("Enabled", "IfPossible") else "Disabled"
-        shown |= {"readOnly": True, "recursiveReadOnly": recursive}
-    return shown
+        status |= {"readOnly": True, "recursiveReadOnly": recursive}
+    return status
 
 
 def phase(init: Sequence[ContainerState], main: Sequence[ContainerState]) -> str:
-    """The pod's phase as kubelet computes it from its containers."""
+    """Computes the pod's phase from its containers' states, as the kubelet does."""
     # A pod has not ended before its sidecars have, but how they ended does not count.
     if not any(state.running for state in init if state.sidecar):
         if any(state.final and not state.succeeded for state in init if not state.sidecar):
@@ -129,26 +129,29 @@ def pod_status(
     start_time: str,
     expired: bool = False,
 ) -> dict[str, Any]:
-    """The whole status; conditions keep their transition time where their status did not change.
+    """Builds a pod's status. Conditions keep their transition time if their status is unchanged.
 
-    `init` and `main` are in the spec's order. As kubelet does, the status keeps that order for init
-    containers and sorts the others by name. `more_ips`: the pod's addresses in the other families.
-    `expired`: the pod was ended at its deadline.
+    `init` and `main` are in the spec's order. Like the kubelet, the status keeps that order for init
+    containers and sorts the others by name. `more_ips` are the pod's addresses in the other IP families.
+    `expired` means that the pod was stopped at its deadline.
     """
-    current = "Failed" if expired else phase(init, main)
+    pod_phase = "Failed" if expired else phase(init, main)
     spec = pod["spec"]
-    specs = {each["name"]: each for each in (*spec["containers"], *(spec.get("initContainers") or ()))}
+    specs = {
+        container["name"]: container
+        for container in (*spec["containers"], *(spec.get("initContainers") or ()))
+    }
 
-    def entry(state: ContainerState) -> dict[str, Any]:
+    def build_container_status(state: ContainerState) -> dict[str, Any]:
         wire = state.to_wire(specs.get(state.name, {}))
         if init and wire["state"] == _CREATING:
             wire["state"] = waiting("PodInitializing")
         return wire
 
-    containers_ready = _containers_ready(current, init, main)
+    containers_ready = _containers_ready(pod_phase, init, main)
     conditions = [
-        _Condition("PodReadyToStartContainers", bool(pod_ip) and current not in _ENDED),
-        _initialized(current, init, main),
+        _Condition("PodReadyToStartContainers", bool(pod_ip) and pod_phase not in _ENDED),
+        _initialized(pod_phase, init, main),
         _ready(pod, containers_ready),
         containers_ready,
         _Condition("PodScheduled", True),
@@ -157,23 +160,26 @@ def pod_status(
         conditions.append(_Condition(IMAGE_SUBSTITUTED, True, "NearestVersion", substitutions))
     status: dict[str, Any] = {
         "observedGeneration": _generation(pod),
-        "phase": current,
+        "phase": pod_phase,
         "conditions": _conditions(pod, conditions),
         "hostIP": host_ip,
         "hostIPs": [{"ip": host_ip}],
         "startTime": start_time,
         "qosClass": quality_of_service(spec),
-        "containerStatuses": [entry(state) for state in sorted(main, key=lambda each: each.name)],
+        "containerStatuses": [
+            build_container_status(state) for state in sorted(main, key=lambda container: container.name)
+        ],
     }
     if expired:
         status["reason"], status["message"] = DEADLINE_EXCEEDED
     if pod_ip:
         status["podIP"] = pod_ip
-        status["podIPs"] = [{"ip": each} for each in (pod_ip, *more_ips)]
+        status["podIPs"] = [{"ip": address} for address in (pod_ip, *more_ips)]
     if init:
         # An ordinary init container is ready once it has done its work.
         status["initContainerStatuses"] = [
-            {**entry(state), "ready": state.ready if state.sidecar else state.succeeded} for state in init
+            {**build_container_status(state), "ready": state.ready if state.sidecar else state.succeeded}
+            for state in init
         ]
     return status
 
@@ -189,7 +195,7 @@ def _initialized(current: str, init: Sequence[ContainerState], main: Sequence[Co
     if current == "Succeeded":
         return _Condition("Initialized", True, "PodCompleted")
     incomplete = [state.name for state in init if not state.lets_next_start]
-    # A sidecar that restarts later does not take the pod back.
+    # A sidecar that restarts later does not make the pod uninitialized again.
     if not incomplete or any(state.container_id for state in main):
         return _Condition("Initialized", True)
     message = f"containers with incomplete status: [{' '.join(incomplete)}]"
@@ -209,25 +215,26 @@ def _containers_ready(
 
 
 def _ready(pod: Object, containers_ready: _Condition) -> _Condition:
-    """Ready takes ready containers, and the conditions that the pod's readinessGates name."""
+    """Builds the Ready condition, which needs ready containers and all of the pod's readinessGates."""
     if not containers_ready.true:
         return containers_ready._replace(kind="Ready")
-    held, closed = _held_conditions(pod), []
+    existing = _held_conditions(pod)
+    unmet_gates: list[str] = []
     for gate in pod["spec"].get("readinessGates") or ():
         kind = gate["conditionType"]
-        if kind not in held:
-            closed.append(f'corresponding condition of pod readiness gate "{kind}" does not exist.')
-        elif held[kind]["status"] != "True":
-            closed.append(
-                f'the status of pod readiness gate "{kind}" is not "True", but {held[kind]["status"]}'
+        if kind not in existing:
+            unmet_gates.append(f'corresponding condition of pod readiness gate "{kind}" does not exist.')
+        elif existing[kind]["status"] != "True":
+            unmet_gates.append(
+                f'the status of pod readiness gate "{kind}" is not "True", but {existing[kind]["status"]}'
             )
-    if closed:
-        return _Condition("Ready", False, "ReadinessGatesNotReady", ", ".join(closed))
+    if unmet_gates:
+        return _Condition("Ready", False, "ReadinessGatesNotReady", ", ".join(unmet_gates))
     return _Condition("Ready", True)
 
 
 def _held_conditions(pod: Object) -> dict[str, dict[str, Any]]:
-    return {each["type"]: each for each in (pod.get("status") or {}).get("conditions") or ()}
+    return {condition["type"]: condition for condition in (pod.get("status") or {}).get("conditions") or ()}
 
 
 def _generation(pod: Object) -> int:
@@ -235,12 +242,12 @@ def _generation(pod: Object) -> int:
 
 
 def _conditions(pod: Object, wanted: Sequence[_Condition]) -> list[dict[str, Any]]:
-    """Those that others wrote, and then the node's."""
+    """Returns the pod's conditions: those that others wrote, followed by the node's own."""
     before = _held_conditions(pod)
-    ours = {IMAGE_SUBSTITUTED, *(each.kind for each in wanted)}
-    conditions = [each for kind, each in before.items() if kind not in ours]
-    for kind, true, reason, message in wanted:
-        value = "True" if true else "False"
+    own_types = {IMAGE_SUBSTITUTED, *(own.kind for own in wanted)}
+    conditions = [existing for kind, existing in before.items() if kind not in own_types]
+    for kind, is_true, reason, message in wanted:
+        value = "True" if is_true else "False"
         old = before.get(kind, {})
         changed = old.get("status") != value
         condition = {

@@ -1,4 +1,4 @@
-"""What a container gets from its pod, and the start of its process that follows from it."""
+"""What a container needs from its pod, and how its process is launched from that."""
 
 from __future__ import annotations
 
@@ -21,21 +21,21 @@ class PodSurroundings(Protocol):
 
     @property
     def pod(self) -> Object:
-        """The pod as it is now, its status with the address included."""
+        """The pod's current object, with its address in the status."""
         ...
 
     @property
     def namespaces(self) -> Mapping[str, int]:
-        """Descriptors of the sandbox; empty for hostNetwork."""
+        """The descriptors of the sandbox's namespaces; empty with hostNetwork."""
         ...
 
     @property
     def address(self) -> str:
-        """Returns the pod's address for probes."""
+        """The pod's address, for probes."""
         ...
 
     def binds(self, container: Object, env: Mapping[str, str]) -> list[Bind]:
-        """Volumes and the pod's own /etc files."""
+        """Returns the bind mounts for a container's volumes and for the pod's files in /etc."""
         ...
 
     def image_directory(self, container: str) -> Path:
@@ -47,16 +47,19 @@ class PodSurroundings(Protocol):
         ...
 
     def lookup(self, resource: str, name: str) -> Object | None:
-        """A ConfigMap, Secret or ServiceAccount of the pod's namespace."""
+        """Returns a ConfigMap, Secret or ServiceAccount from the pod's namespace, or None."""
         ...
 
     def changed(self) -> None:
-        """The container's state changed: the status has to be written."""
+        """Schedules a write of the pod's status, after a container's state has changed."""
         ...
 
 
 def launch_of(context: NodeContext, around: PodSurroundings, container: Object, image: Image) -> Launch:
-    """Prepares the files of one run and says how to start it. Raises ConfigError, ValueError, OSError."""
+    """Prepares the files of one run of a container, and returns how to launch it.
+
+    Raises ConfigError, ValueError or OSError.
+    """
     pod, name = around.pod, container["name"]
     env = container_environment(pod, container, _base_env(context, pod, image), around.lookup)
     argv = image.argv(

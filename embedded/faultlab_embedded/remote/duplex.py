@@ -13,23 +13,23 @@ CHUNK_BYTES = 64 * 1024
 
 
 class Duplex(Protocol):
-    """Bytes to and from a client that may go away at any time."""
+    """A byte stream to and from a client that may disconnect at any time."""
 
     async def receive(self) -> bytes:
-        """Returns received data, in pieces of any size; nothing once the client is gone."""
+        """Returns the next chunk of any size, or b"" once the client has disconnected."""
         ...
 
     async def send(self, data: bytes) -> None:
-        """Waits for a client that is slow. Raises ConnectionError where it is gone."""
+        """Sends data, waiting for a slow client. Raises ConnectionError if it has disconnected."""
         ...
 
     async def close(self) -> None:
-        """Ends the connection in the way of its protocol. Idempotent."""
+        """Closes the connection as its protocol requires. Idempotent."""
         ...
 
 
 class WebSocketDuplex:
-    """Bytes cut into WebSocket messages at any place."""
+    """A byte stream carried in binary WebSocket messages, whose boundaries have no meaning."""
 
     def __init__(self, socket: web.WebSocketResponse) -> None:
         self._socket = socket
@@ -50,7 +50,7 @@ class WebSocketDuplex:
 
 
 class UpgradedDuplex:
-    """The bare connection of a request that was answered with 101; see `take_over`."""
+    """The raw connection of a request after a 101 response; see `take_over`."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
@@ -75,7 +75,7 @@ class UpgradedDuplex:
 
 
 class _Successor(asyncio.StreamReaderProtocol):
-    """Reads where aiohttp's protocol read before, and tells that one when the connection is lost."""
+    """Replaces aiohttp's protocol on a transport, and notifies it when the connection is lost."""
 
     def __init__(self, reader: asyncio.StreamReader, former: asyncio.BaseProtocol) -> None:
         super().__init__(reader)
@@ -87,16 +87,16 @@ class _Successor(asyncio.StreamReaderProtocol):
 
 
 async def take_over(request: web.Request, answer: web.StreamResponse) -> UpgradedDuplex:
-    """Sends `answer`, whose status is 101, and gives what the connection is from then on.
+    """Sends the 101 `response`, and returns the raw connection as a byte stream.
 
-    aiohttp upgrades to WebSocket alone. Return `answer` from the request's handler afterwards.
+    aiohttp itself upgrades only to WebSocket. Return `response` from the request's handler afterwards.
     """
     transport = request.transport
     if transport is None:
         raise ConnectionResetError("the client is gone")
     reader = asyncio.StreamReader(limit=CHUNK_BYTES)
     successor = _Successor(reader, transport.get_protocol())
-    transport.set_protocol(successor)  # before the answer, after which the client may speak at once
+    transport.set_protocol(successor)  # before the response, after which the client may send at once
     successor.connection_made(transport)
     answer.force_close()
     await answer.prepare(request)

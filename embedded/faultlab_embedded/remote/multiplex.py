@@ -1,4 +1,4 @@
-"""SPDY streams over a connection, and exec's and attach's streams on them."""
+"""Multiplexes SPDY streams over a connection, and carries the channels of exec and attach on them."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from faultlab_embedded.remote.duplex import Duplex
 from faultlab_kube.remote.channels import Channel, Chunk
 
 STREAMS_WITHIN_S = 30.0
-"""A client that has not opened the streams of its request by then has failed."""
+"""The time within which a client must open the streams of its request."""
 
 MAX_EARLY = 64
-"""Messages before that."""
+"""The limit on chunks that are buffered until all streams are open."""
 
 
 class Multiplexer:
-    """The server's end of SPDY over `duplex`. Many may write; one reads."""
+    """The server's end of SPDY over `duplex`. Several tasks may write, but only one may read."""
 
     def __init__(self, duplex: Duplex) -> None:
         self._duplex = duplex
@@ -27,9 +27,9 @@ class Multiplexer:
 
     async def frames(self) -> AsyncIterator[spdy.Opened | spdy.Data | spdy.Reset]:
         """Yields the client's frames until it disconnects or sends an invalid one."""
-        while piece := await self._duplex.receive():
+        while chunk := await self._duplex.receive():
             try:
-                for frame in self._codec.feed(piece):
+                for frame in self._codec.feed(chunk):
                     if isinstance(frame, spdy.Ping):
                         if frame.number % 2:  # else it answers one of ours
                             await self._duplex.send(spdy.ping(frame.number))
@@ -44,7 +44,7 @@ class Multiplexer:
         await self._duplex.send(self._codec.reply(stream))
 
     async def send(self, stream: int, data: bytes, *, last: bool = False) -> None:
-        """Bytes for a stream; `last` ends this side. Raises ConnectionError where the client is gone."""
+        """Sends data on a stream; `last` half-closes it. Raises ConnectionError if the client is gone."""
         await self._duplex.send(spdy.data(stream, data, last=last))
 
     async def reset(self, stream: int) -> None:
@@ -62,7 +62,7 @@ _NAMES = {channel.name.lower(): channel for channel in Channel}
 
 
 class SpdyWire:
-    """Exec's and attach's streams, each a stream of SPDY; see `channels.Wire`."""
+    """Carries each channel of exec or attach on its own SPDY stream; see `channels.Wire`."""
 
     def __init__(self, multiplexer: Multiplexer) -> None:
         self._multiplexer = multiplexer
@@ -71,7 +71,7 @@ class SpdyWire:
         self._early: list[Chunk] = []
 
     async def open(self, wanted: Collection[Channel]) -> bool:
-        """Waits until the client has opened its streams. False where it does not, or opens another."""
+        """Waits until the client has opened the `required` streams. Returns False if it fails to."""
         try:
             async with asyncio.timeout(STREAMS_WITHIN_S):
                 while not set(wanted) <= set(self._channels.values()):
@@ -117,6 +117,6 @@ class SpdyWire:
         await self._multiplexer.keep_alive()
 
     async def _send_data(self, channel: Channel, data: bytes, *, last: bool = False) -> None:
-        for stream, its in self._channels.items():
-            if its is channel:
+        for stream, stream_channel in self._channels.items():
+            if stream_channel is channel:
                 await self._multiplexer.send(stream, data, last=last)

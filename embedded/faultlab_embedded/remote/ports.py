@@ -17,33 +17,33 @@ from faultlab_embedded.remote.multiplex import Multiplexer
 from faultlab_kube.remote.race import race
 
 MAX_CONNECTIONS = 512
-"""The limit on one client's concurrent connections; one more is refused."""
+"""The limit on one client's concurrent connections. Further ones are refused."""
 MAX_WAITING_BYTES = 1024 * 1024
 """The limit on bytes that one connection buffers for the pod. A pod that stops reading slows the client
 down."""
 STUCK_S = 30.0
-"""Then it loses the connection, because the client's others wait behind this one."""
+"""A connection whose pod reads nothing for this long is dropped, since it blocks the client's others."""
 KEEP_ALIVE_S = 2.0
 _CHUNK = 32 * 1024
 
 
 class Pod(Protocol):
-    """A pod whose ports are reached."""
+    """A pod whose ports can be forwarded."""
 
     @property
     def name(self) -> str: ...
 
     async def connect(self, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """A connection to the port inside the pod. Raises OSError."""
+        """Connects to a port inside the pod. Raises OSError."""
         ...
 
     async def ended(self) -> None:
-        """Returns when the pod is gone."""
+        """Waits until the pod is gone."""
         ...
 
 
 class _Inbox:
-    """Bytes between the one who reads for all connections and the one who writes to one of them."""
+    """A bounded buffer for the data that one connection's client has sent to the pod."""
 
     def __init__(self) -> None:
         self._pieces: deque[bytes] = deque()
@@ -52,7 +52,7 @@ class _Inbox:
         self._ended = False
 
     async def put(self, data: bytes, *, last: bool = False) -> None:
-        """Waits while too much is there already, unless nobody takes it any more."""
+        """Appends data, waiting while the buffer is full. Data is dropped once the inbox has ended."""
         async with self._changed:
             await self._changed.wait_for(lambda: self._size < MAX_WAITING_BYTES or self._ended)
             if data and not self._ended:
@@ -62,26 +62,26 @@ class _Inbox:
             self._changed.notify_all()
 
     async def end(self) -> None:
-        """Nobody takes anything any more."""
+        """Ends the inbox and discards its data, because nothing reads it any more."""
         async with self._changed:
             self._pieces.clear()
             self._size, self._ended = 0, True
             self._changed.notify_all()
 
     async def get(self) -> bytes:
-        """The next piece; nothing at the end."""
+        """Waits for the next chunk. Returns b"" at the end."""
         async with self._changed:
             await self._changed.wait_for(lambda: bool(self._pieces) or self._ended)
             if not self._pieces:
                 return b""
-            piece = self._pieces.popleft()
-            self._size -= len(piece)
+            chunk = self._pieces.popleft()
+            self._size -= len(chunk)
             self._changed.notify_all()
-            return piece
+            return chunk
 
 
 class _Way(Protocol):
-    """Back to the client, for one connection."""
+    """The return path to the client, for one connection."""
 
     async def data(self, data: bytes) -> None: ...
 
@@ -91,7 +91,7 @@ class _Way(Protocol):
 
 
 async def _lead(pod: Pod, port: int, inbox: _Inbox, way: _Way) -> None:
-    """One connection, until the pod or the client ends it."""
+    """Connects to a pod's port, and forwards in both directions until the pod or the client ends it."""
     writer: asyncio.StreamWriter | None = None
     try:
         reader, writer = await pod.connect(port)
@@ -99,8 +99,8 @@ async def _lead(pod: Pod, port: int, inbox: _Inbox, way: _Way) -> None:
         await way.end()
     except OSError as error:
         if writer is None:
-            why = os.strerror(error.errno) if error.errno else str(error) or "it does not answer"
-            text = f"error forwarding port {port} to pod {pod.name}: localhost:{port} in the pod: {why}"
+            reason = os.strerror(error.errno) if error.errno else str(error) or "it does not answer"
+            text = f"error forwarding port {port} to pod {pod.name}: localhost:{port} in the pod: {reason}"
             with contextlib.suppress(ConnectionError):
                 await way.error(text)
     finally:
@@ -110,21 +110,21 @@ async def _lead(pod: Pod, port: int, inbox: _Inbox, way: _Way) -> None:
 
 
 async def _to_client(reader: asyncio.StreamReader, way: _Way) -> None:
-    while piece := await reader.read(_CHUNK):
-        await way.data(piece)
+    while chunk := await reader.read(_CHUNK):
+        await way.data(chunk)
 
 
 async def _to_pod(inbox: _Inbox, writer: asyncio.StreamWriter) -> None:
     with contextlib.suppress(ConnectionError):
-        while piece := await inbox.get():
-            writer.write(piece)
+        while chunk := await inbox.get():
+            writer.write(chunk)
             await writer.drain()
         writer.write_eof()
-    await asyncio.Event().wait()  # the pod may have more to say, and ends the connection
+    await asyncio.Event().wait()  # the pod may send more, so it decides when the connection ends
 
 
 class _Pair:
-    """The two streams of a connection over SPDY: data, and what went wrong."""
+    """The two SPDY streams of one connection: `data` and `error`."""
 
     def __init__(self, multiplexer: Multiplexer) -> None:
         self._multiplexer = multiplexer
@@ -150,7 +150,7 @@ class _Pair:
 
 
 class SpdyForwarder:
-    """Any number of connections over one SPDY connection, as kubectl makes them."""
+    """Forwards any number of port connections over one SPDY connection, as kubectl uses it."""
 
     def __init__(self, multiplexer: Multiplexer, pod: Pod) -> None:
         self._multiplexer = multiplexer
@@ -163,10 +163,10 @@ class SpdyForwarder:
         try:
             await race(self._read(), self._pod.ended(), self._keep_alive())
         finally:
-            lives = [pair.life for pair in self._pairs.values() if pair.life is not None]
-            for life in lives:
-                life.cancel()
-            await asyncio.gather(*lives, return_exceptions=True)
+            tasks = [pair.life for pair in self._pairs.values() if pair.life is not None]
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
         with contextlib.suppress(ConnectionError):
             await self._multiplexer.close()
 
@@ -182,7 +182,7 @@ class SpdyForwarder:
                 continue
             pair = self._by_stream.get(frame.stream)
             if pair is None or frame.stream != pair.streams.get("data"):
-                continue  # a client says nothing on the stream for errors
+                continue  # a client sends nothing on the error stream
             if isinstance(frame, spdy.Reset) or not await self._passed(frame, pair):
                 pair.cut()
 
@@ -198,20 +198,20 @@ class SpdyForwarder:
     async def _opened(self, frame: spdy.Opened) -> None:
         headers = frame.headers
         kind, port = headers.get("streamtype", ""), headers.get("port", "")
-        # Clients before request ids open a connection's two streams one after the other.
-        number = headers.get("requestid") or str(frame.stream - (2 if kind == "data" else 0))
-        pair = self._pairs.get(number)
+        # Clients that predate request ids open a connection's two streams one after the other.
+        request_id = headers.get("requestid") or str(frame.stream - (2 if kind == "data" else 0))
+        pair = self._pairs.get(request_id)
         if pair is None and len(self._pairs) < MAX_CONNECTIONS:
             pair = _Pair(self._multiplexer)
         if pair is None or kind not in ("data", "error") or kind in pair.streams or not is_port(port):
             await self._multiplexer.reset(frame.stream)
             return
-        self._pairs[number] = self._by_stream[frame.stream] = pair
+        self._pairs[request_id] = self._by_stream[frame.stream] = pair
         pair.streams[kind] = frame.stream
         await self._multiplexer.accept(frame.stream)
         if len(pair.streams) == 2:
             pair.life = asyncio.create_task(_lead(self._pod, int(port), pair.inbox, pair))
-            pair.life.add_done_callback(lambda _: self._forget(number))
+            pair.life.add_done_callback(lambda _: self._forget(request_id))
 
     def _forget(self, number: str) -> None:
         pair = self._pairs.pop(number, None)
@@ -220,14 +220,14 @@ class SpdyForwarder:
 
 
 class _Channels:
-    """The two channels of a port over WebSocket."""
+    """The two WebSocket channels of one port: data and error."""
 
     def __init__(self, socket: web.WebSocketResponse, number: int) -> None:
         self._socket = socket
         self._data, self._error = bytes((2 * number,)), bytes((2 * number + 1,))
 
     async def begin(self, port: int) -> None:
-        """Each starts with the port, as two bytes."""
+        """Sends the port number, as two bytes, as the first message of both channels."""
         for channel in (self._data, self._error):
             await self._socket.send_bytes(channel + port.to_bytes(2, "little"))
 
@@ -238,18 +238,18 @@ class _Channels:
         await self._socket.send_bytes(self._error + text.encode())
 
     async def end(self) -> None:
-        """There is no such message: the connection ends with its last port."""
+        """Does nothing: channels have no end message, and the WebSocket closes with its last port."""
 
 
 async def forward_channels(socket: web.WebSocketResponse, pod: Pod, ports: Sequence[int]) -> None:
-    """One connection to each of `ports` over channels, as clients without SPDY make them."""
-    ways = [_Channels(socket, number) for number in range(len(ports))]
+    """Forwards one connection to each of `ports` over WebSocket channels, for clients without SPDY."""
+    port_channels = [_Channels(socket, number) for number in range(len(ports))]
     inboxes = [_Inbox() for _ in ports]
 
-    async def lead() -> None:
-        for way, port in zip(ways, ports, strict=True):
-            await way.begin(port)
-        await asyncio.gather(*map(_lead, [pod] * len(ports), ports, inboxes, ways))
+    async def forward_all() -> None:
+        for channels, port in zip(port_channels, ports, strict=True):
+            await channels.begin(port)
+        await asyncio.gather(*map(_lead, [pod] * len(ports), ports, inboxes, port_channels))
 
     async def read() -> None:
         while (message := await socket.receive()).type is aiohttp.WSMsgType.BINARY:
@@ -262,7 +262,7 @@ async def forward_channels(socket: web.WebSocketResponse, pod: Pod, ports: Seque
             await asyncio.sleep(KEEP_ALIVE_S)
             await socket.pong()
 
-    await race(lead(), read(), pod.ended(), keep_alive())
+    await race(forward_all(), read(), pod.ended(), keep_alive())
     await socket.close()
 
 

@@ -13,15 +13,15 @@ from faultlab_kube.remote.race import race
 KEEP_ALIVE_S = 2.0
 """The keep-alive interval for idle clients."""
 MAX_SIZE = 10_000
-"""Columns and rows of a terminal."""
+"""The limit on a terminal's columns and rows."""
 
 
 class Program(Protocol):
-    """A program with its streams, as the node gives it."""
+    """A running program and its streams, as the node provides it."""
 
     @property
     def exited(self) -> Awaitable[int]:
-        """The exit code."""
+        """The program's exit code, once it has exited."""
         ...
 
     def outputs(self) -> Mapping[Channel, AsyncIterator[bytes]]:
@@ -29,7 +29,7 @@ class Program(Protocol):
         ...
 
     async def write(self, data: bytes) -> None:
-        """Input; waits until the program takes it."""
+        """Writes to the program's stdin, waiting until it accepts the data."""
         ...
 
     async def end_input(self) -> None:
@@ -37,7 +37,7 @@ class Program(Protocol):
         ...
 
     def resize(self, columns: int, rows: int) -> None:
-        """The size of its terminal, if it has one."""
+        """Resizes the program's terminal, if it has one."""
         ...
 
     async def hang_up(self) -> None:
@@ -45,13 +45,15 @@ class Program(Protocol):
         ...
 
     def close(self) -> None:
-        """Releases its streams."""
+        """Releases the program's streams."""
         ...
 
 
 async def converse(wire: Wire, program: Program) -> None:
-    """Passes everything on in both directions. The program is closed afterwards; where the client left first
-    it is hung up."""
+    """Relays the streams between a client and a program until either ends, then closes the program.
+
+    If the client disconnected first, the program is hung up.
+    """
     finished: set[int] = set()
     try:
         finished = await race(_forward_output(wire, program), _listen(wire, program), _keep_alive(wire))
@@ -64,20 +66,20 @@ async def converse(wire: Wire, program: Program) -> None:
 
 
 async def _forward_output(wire: Wire, program: Program) -> None:
-    """The program's output and how it ended."""
+    """Sends the program's output to the client, followed by its exit status."""
     async with asyncio.TaskGroup() as streams:
-        for channel, pieces in program.outputs().items():
-            streams.create_task(_pump(wire, channel, pieces))
+        for channel, chunks in program.outputs().items():
+            streams.create_task(_pump(wire, channel, chunks))
     await wire.finish(outcome(await program.exited))
 
 
 async def _pump(wire: Wire, channel: Channel, pieces: AsyncIterator[bytes]) -> None:
-    async for piece in pieces:
-        await wire.send(channel, piece)
+    async for chunk in pieces:
+        await wire.send(channel, chunk)
 
 
 async def _listen(wire: Wire, program: Program) -> None:
-    """The client's input; ends when it leaves."""
+    """Passes the client's input and resize messages to the program, until the client disconnects."""
     while (incoming := await wire.receive()) is not None:
         if incoming.channel == Channel.STDIN:
             if incoming.data:
@@ -89,14 +91,14 @@ async def _listen(wire: Wire, program: Program) -> None:
 
 
 async def _keep_alive(wire: Wire) -> None:
-    """Ends when the client is gone, which nobody notices while the program takes no input."""
+    """Pings the client, to notice a disconnect even while the program is not reading its input."""
     while True:
         await asyncio.sleep(KEEP_ALIVE_S)
         await wire.keep_alive()
 
 
 def terminal_size(message: bytes) -> tuple[int, int] | None:
-    """Columns and rows of a message of the resize channel; None where it has none that make sense."""
+    """Parses a resize message into (columns, rows). Returns None if it is malformed or out of range."""
     try:
         size = json.loads(message)
         columns, rows = int(size["Width"]), int(size["Height"])
@@ -106,7 +108,7 @@ def terminal_size(message: bytes) -> tuple[int, int] | None:
 
 
 def outcome(code: int) -> dict[str, Any]:
-    """The Status that tells an exit code."""
+    """Builds the Status object that reports an exit code."""
     if code == 0:
         return {"metadata": {}, "status": "Success"}
     return {

@@ -1,6 +1,6 @@
-"""The part of SPDY/3.1 that Kubernetes' clients speak: bytes in, frames out, and back. No I/O.
+"""Encodes and decodes the subset of SPDY/3.1 that Kubernetes' clients use. No I/O.
 
-Streams are opened, answered, written, half-closed and reset. There is no flow control and there are no
+Streams are opened, accepted, written, half-closed and reset. There is no flow control and there are no
 priorities: neither Kubernetes' clients nor its servers heed them. Draft: "SPDY Protocol - Draft 3.1".
 """
 
@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 MAX_FRAME_BYTES = 1024 * 1024
-"""Clients write pieces of 32 KiB."""
+"""The limit on a frame's size. Clients write chunks of 32 KiB."""
 MAX_HEADER_BYTES = 64 * 1024
 CANCEL = 5
 """A reset's reason: the stream is not needed any more."""
@@ -44,12 +44,12 @@ DICTIONARY = (
 
 
 class SpdyError(Exception):
-    """The other side does not speak SPDY/3.1, or too much of it at once."""
+    """The peer sent invalid SPDY/3.1, or exceeded a size limit."""
 
 
 @dataclass(frozen=True, slots=True)
 class Opened:
-    """The other side opened a stream; it waits for `Codec.reply`."""
+    """The peer opened a stream, and waits for `Codec.reply`."""
 
     stream: int
     headers: Mapping[str, str]
@@ -58,7 +58,7 @@ class Opened:
 
 @dataclass(frozen=True, slots=True)
 class Data:
-    """Bytes of a stream, which may be none; `last`: the other side has half-closed it."""
+    """Data on a stream, possibly empty. `last` means that the peer has half-closed the stream."""
 
     stream: int
     data: bytes
@@ -81,25 +81,27 @@ class Ping:
 
 @dataclass(frozen=True, slots=True)
 class GoAway:
-    """The other side opens no more streams."""
+    """The peer will open no more streams."""
 
 
 Frame = Opened | Data | Reset | Ping | GoAway
 
 
 class Codec:
-    """One end of one connection. Header blocks share a compressor, so what it encodes must be sent, in that
-    order."""
+    """The encoder and decoder for one end of a connection.
+
+    Header blocks share a compressor, so every encoded frame must be sent, in the order of encoding.
+    """
 
     def __init__(self) -> None:
         self._buffer = bytearray()
         self._inflate = zlib.decompressobj(zdict=DICTIONARY)
         self._deflate = zlib.compressobj(zdict=DICTIONARY)
 
-    # In
+    # Decoding
 
     def feed(self, data: bytes) -> Iterator[Frame]:
-        """The frames that `data` completes. Raises SpdyError."""
+        """Consumes received bytes, and yields the frames that they complete. Raises SpdyError."""
         self._buffer += data
         while len(self._buffer) >= 8:
             first, second = struct.unpack_from(">II", self._buffer)
@@ -139,48 +141,52 @@ class Codec:
             if self._inflate.unconsumed_tail:
                 raise SpdyError(f"headers of more than {MAX_HEADER_BYTES} bytes")
             (count,) = struct.unpack_from(">I", plain)
-            words, at = [], 4
+            words: list[str] = []
+            offset = 4
             for _ in range(min(2 * count, len(plain))):
-                (length,) = struct.unpack_from(">I", plain, at)
-                words.append(plain[at + 4 : at + 4 + length].decode("latin-1"))
-                at += 4 + length
+                (length,) = struct.unpack_from(">I", plain, offset)
+                words.append(plain[offset + 4 : offset + 4 + length].decode("latin-1"))
+                offset += 4 + length
         except (zlib.error, struct.error) as error:
             raise SpdyError(f"headers that cannot be read: {error}") from error
         return dict(zip(words[::2], words[1::2], strict=False))
 
-    # Out
+    # Encoding
 
     def open(self, stream: int, headers: Mapping[str, str]) -> bytes:
-        """Opens a stream; a client's numbers are odd and grow."""
+        """Encodes a SYN_STREAM frame, which opens a stream. A client's stream ids are odd and increasing."""
         return _frame(_SYN_STREAM, struct.pack(">IIH", stream, 0, 0) + self._block(headers))
 
     def reply(self, stream: int) -> bytes:
-        """Accepts a stream that the other side opened."""
+        """Encodes a SYN_REPLY frame, which accepts a stream that the peer opened."""
         return _frame(_SYN_REPLY, struct.pack(">I", stream) + self._block({}))
 
     def _block(self, headers: Mapping[str, str]) -> bytes:
-        words = [word.encode("latin-1") for pair in headers.items() for word in pair]
-        plain = struct.pack(">I", len(headers)) + b"".join(struct.pack(">I", len(w)) + w for w in words)
+        words: list[bytes] = []
+        for name, value in headers.items():
+            words += (name.encode("latin-1"), value.encode("latin-1"))
+        plain = struct.pack(">I", len(headers))
+        plain += b"".join(struct.pack(">I", len(word)) + word for word in words)
         return self._deflate.compress(plain) + self._deflate.flush(zlib.Z_SYNC_FLUSH)
 
 
 def data(stream: int, content: bytes, *, last: bool = False) -> bytes:
-    """Bytes of a stream; `last` ends this side of it."""
+    """Encodes a data frame. `last` half-closes this side of the stream."""
     return struct.pack(">II", stream, (_LAST if last else 0) << 24 | len(content)) + content
 
 
 def reset(stream: int, reason: int = CANCEL) -> bytes:
-    """Ends both sides of a stream at once."""
+    """Encodes a RST_STREAM frame, which closes both sides of a stream at once."""
     return _frame(_RST_STREAM, struct.pack(">II", stream, reason))
 
 
 def ping(number: int) -> bytes:
-    """A server's own numbers are even."""
+    """Encodes a PING frame. A server's own ids are even."""
     return _frame(_PING, struct.pack(">I", number))
 
 
 def go_away() -> bytes:
-    """This side is about to close the connection."""
+    """Encodes a GOAWAY frame, which announces that this side is closing the connection."""
     return _frame(_GOAWAY, struct.pack(">II", 0, 0))
 
 

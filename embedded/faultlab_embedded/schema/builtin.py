@@ -22,40 +22,40 @@ _GROUPS = {
 
 
 def definitions() -> dict[str, Schema]:
-    """Every definition by its OpenAPI name, with `$ref`s between them. Not cached: it is large."""
+    """Loads every definition by its OpenAPI name, with `$ref`s unresolved. Not cached, since it is large."""
     loaded: dict[str, Schema] = msgspec.json.decode(Path(__file__).with_name("builtin.json").read_bytes())
     return loaded
 
 
 def definition_name(group: str, version: str, kind: str) -> str:
-    """`io.k8s.api.apps.v1.StatefulSet` and the like."""
+    """Returns a kind's OpenAPI definition name, such as `io.k8s.api.apps.v1.StatefulSet`."""
     prefix = _GROUPS.get(group) or f"io.k8s.api.{group.partition('.')[0]}"
     return f"{prefix}.{version}.{kind}"
 
 
 def schema_of(group: str, version: str, kind: str) -> Schema | None:
-    """A kind's schema with every `$ref` replaced by what it refers to; None for an unknown kind.
+    """Returns a kind's schema with every `$ref` resolved, or None for an unknown kind.
 
-    The result is a graph that may contain itself (a CRD's schema does) and is shared: do not modify it.
+    The result is a graph that may have cycles (a CRD's schema does). It is shared, so do not modify it.
     """
     return _resolved().get(definition_name(group, version, kind))
 
 
 def object_meta() -> Schema:
-    """The schema of `metadata`."""
+    """Returns the schema of `metadata`."""
     return _resolved()[f"{META}.ObjectMeta"]
 
 
 @cache
 def _resolved() -> dict[str, Schema]:
-    found = definitions()
-    made: dict[str, Schema] = {name: {} for name in found}
-    for name, schema in found.items():
-        made[name].update(_resolve(_without_text(schema), made))
-        made[name][GO_TYPE] = ".".join(name.rsplit(".", 2)[1:])
-    for schema in made.values():
-        _settle(schema, made, set())
-    return made
+    raw_definitions = definitions()
+    resolved: dict[str, Schema] = {name: {} for name in raw_definitions}
+    for name, schema in raw_definitions.items():
+        resolved[name].update(_resolve(_without_text(schema), resolved))
+        resolved[name][GO_TYPE] = ".".join(name.rsplit(".", 2)[1:])
+    for schema in resolved.values():
+        _settle(schema, resolved, set())
+    return resolved
 
 
 def _without_text(schema: Schema) -> Schema:
@@ -63,7 +63,10 @@ def _without_text(schema: Schema) -> Schema:
 
 
 def _resolve(schema: Schema, made: dict[str, Schema]) -> Schema:
-    """A part with its references followed, but for those that say more beside it (how a field merges)."""
+    """Returns a schema with its plain `$ref`s resolved.
+
+    A `$ref` with sibling keys, such as a merge strategy, is left for `_resolve_annotated_refs`.
+    """
     result = _without_text(schema)
     if "$ref" in schema and isinstance(schema["$ref"], str):
         return result if len(result) > 1 else made[schema["$ref"].removeprefix(REFERENCE)]
@@ -76,7 +79,7 @@ def _resolve(schema: Schema, made: dict[str, Schema]) -> Schema:
 
 
 def _settle(schema: Schema, made: dict[str, Schema], done: set[int]) -> None:
-    """Replace the references that say more by what they refer to and what they say, in place."""
+    """Replaces each `$ref` that has sibling keys with its target plus those keys, in place."""
     if id(schema) in done:
         return
     done.add(id(schema))

@@ -17,13 +17,13 @@ RULES = "x-kubernetes-validations"
 MAX_ERRORS = 100
 """An object that breaks more rules than this is refused with the first ones."""
 MAX_REMEMBERED = 128
-"""How many inputs that passed a rule remembers. With one more, it forgets them all."""
+"""The size of a rule's cache of inputs that passed. The cache is cleared when it is full."""
 _OLD_SELF = re.compile(r"\boldSelf\b")
 _MISSING = object()
 
 
 class Rules:
-    """All the rules of one schema."""
+    """All the CEL rules of one schema. False if there are none."""
 
     def __init__(self, schema: Schema) -> None:
         self._root = _Field(schema)
@@ -32,7 +32,10 @@ class Rules:
         return self._root.has_rules
 
     def check(self, obj: Any, old: Any = None) -> list[FieldError]:
-        """The errors of an object; `old` is what it replaces, None on creation."""
+        """Returns the rule violations of an object.
+
+        `old` is the object that it replaces, or None on create.
+        """
         errors: list[FieldError] = []
         before = _MISSING if old is None else _as_root(old)
         for error in self._root.errors(_as_root(obj), before, ""):
@@ -43,10 +46,10 @@ class Rules:
 
 
 def _as_root(obj: dict[str, Any]) -> dict[str, Any]:
-    """Restricts the metadata visible to rules: the name only, as in Kubernetes."""
+    """Returns the object as rules see it: as in Kubernetes, its metadata has only the name."""
     meta = obj.get("metadata") or {}
-    seen = {key: meta[key] for key in ("name", "generateName") if key in meta}
-    return {**obj, "metadata": seen}
+    visible = {key: meta[key] for key in ("name", "generateName") if key in meta}
+    return {**obj, "metadata": visible}
 
 
 class _Field:
@@ -58,10 +61,10 @@ class _Field:
         self._properties = {name: _field(child) for name, child in (schema.get("properties") or {}).items()}
         self._additional = _field(schema.get("additionalProperties"))
         self._items = _field(schema.get("items"))
-        below = [child for child in (*self._properties.values(), self._additional, self._items) if child]
-        self.has_rules = bool(self._rules or below)
+        children = [child for child in (*self._properties.values(), self._additional, self._items) if child]
+        self.has_rules = bool(self._rules or children)
         self.has_transition_rules: bool = any(rule.is_transition for rule in self._rules) or any(
-            child.has_transition_rules for child in below
+            child.has_transition_rules for child in children
         )
 
     def errors(self, value: Any, old: Any, path: str) -> Iterable[FieldError]:
@@ -84,19 +87,21 @@ class _Field:
         if isinstance(value, dict):
             yield from self._errors_of_fields(value, old, path)
         elif isinstance(value, list) and self._items is not None:
-            for index, item in enumerate(value):
-                yield from self._items.errors(item, _correlated(item, old, self._schema), f"{path}[{index}]")
+            for index, element in enumerate(value):
+                yield from self._items.errors(
+                    element, _correlated(element, old, self._schema), f"{path}[{index}]"
+                )
 
     def _errors_of_fields(self, value: dict[str, Any], old: Any, path: str) -> Iterable[FieldError]:
         for key, inner in value.items():
             child = self._properties.get(key, self._additional)
             if child is None:
                 continue
-            was = old.get(key, _MISSING) if isinstance(old, dict) else _MISSING
+            old_inner = old.get(key, _MISSING) if isinstance(old, dict) else _MISSING
             if key in self._properties:
-                yield from child.errors(inner, was, f"{path}.{key}" if path else key)
+                yield from child.errors(inner, old_inner, f"{path}.{key}" if path else key)
             else:
-                yield from child.errors(inner, was, f"{path}[{key}]")
+                yield from child.errors(inner, old_inner, f"{path}[{key}]")
 
 
 def _field(schema: object) -> _Field | None:
@@ -108,7 +113,7 @@ def _field(schema: object) -> _Field | None:
 
 
 def _correlated(item: Any, old: Any, schema: Schema) -> Any:
-    """The old item that has the same keys; only keyed lists have such a thing."""
+    """Returns the item of the old list that has the same keys, or _MISSING. Only keyed lists correlate."""
     if (
         schema.get("x-kubernetes-list-type") != "map"
         or not isinstance(old, list)
@@ -116,15 +121,18 @@ def _correlated(item: Any, old: Any, schema: Schema) -> Any:
     ):
         return _MISSING
     keys = schema.get("x-kubernetes-list-map-keys") or []
-    wanted = [item.get(key) for key in keys]
-    return next((was for was in old if [was.get(key) for key in keys] == wanted), _MISSING)
+    item_keys = [item.get(key) for key in keys]
+    for old_item in old:
+        if [old_item.get(key) for key in keys] == item_keys:
+            return old_item
+    return _MISSING
 
 
 class _Rule:
-    """One rule at its place in a schema.
+    """One CEL rule, together with the schema that it is attached to.
 
     An evaluation takes about a millisecond, and most objects agree in most of the fields that a rule reads.
-    So the rule remembers a hash of each input that passed.
+    So the rule caches a hash of each input that passed.
     """
 
     def __init__(self, rule: dict[str, Any], schema: Schema) -> None:
@@ -136,17 +144,17 @@ class _Rule:
 
     def error(self, value: Any, old: Any, path: str) -> FieldError | None:
         """Returns why the value breaks the rule, or None. A rule that cannot be evaluated is broken."""
-        seen = part_read_by(self._text, value)
-        seen_before = None if old is _MISSING else part_read_by(self._text, old)
-        if seen_before is None and self.is_transition and not self._rule.get("optionalOldSelf"):
+        inputs = part_read_by(self._text, value)
+        old_inputs = None if old is _MISSING else part_read_by(self._text, old)
+        if old_inputs is None and self.is_transition and not self._rule.get("optionalOldSelf"):
             return None
-        if not self.is_transition and seen == seen_before:
+        if not self.is_transition and inputs == old_inputs:
             return None
         # repr() tells 1, 1.0 and True apart, as CEL does and == does not.
-        digest = hashlib.sha256(repr((seen, seen_before)).encode()).digest()
+        digest = hashlib.sha256(repr((inputs, old_inputs)).encode()).digest()
         if digest in self._passed:
             return None
-        result, problem = evaluate(self._text, self._activation(seen, seen_before))
+        result, problem = evaluate(self._text, self._activation(inputs, old_inputs))
         if result is not True:
             # The message may read fields that the rule does not.
             return self._refusal(self._activation(value, None if old is _MISSING else old), problem, path)
@@ -167,10 +175,10 @@ class _Rule:
     def _refusal(self, activation: dict[str, Any], problem: str | None, path: str) -> FieldError:
         rule = self._rule
         where = path + _suffix(rule.get("fieldPath", "")) or NOWHERE
-        shown = self._schema.get("type", "")
+        schema_type = self._schema.get("type", "")
         if problem:
             failure_text = f"{problem} evaluating rule: {rule.get('message') or self._text}"
-            return FieldError.invalid(where, shown, failure_text)
+            return FieldError.invalid(where, schema_type, failure_text)
         reason = rule.get("reason")
         message = _message(rule, activation)
         if reason == "FieldValueForbidden":
@@ -178,8 +186,8 @@ class _Rule:
         if reason == "FieldValueRequired":
             return FieldError.required(where, message)
         if reason == "FieldValueDuplicate":
-            return FieldError.duplicate(where, shown)
-        return FieldError.invalid(where, shown, message)
+            return FieldError.duplicate(where, schema_type)
+        return FieldError.invalid(where, schema_type, message)
 
 
 def _suffix(field_path: str) -> str:

@@ -19,7 +19,7 @@ _PRECEDENCE_LEVELS = frozenset(
 
 
 def evaluate(text: str, activation: dict[str, Any]) -> tuple[Any, str | None]:
-    """Returns the value of an expression and None, or None and what went wrong."""
+    """Evaluates an expression. Returns (value, None), or (None, error text) if the evaluation fails."""
     import celpy
 
     try:
@@ -47,7 +47,7 @@ def _error_text(error: Exception) -> str:
 
 
 class Optional:
-    """`oldSelf` of a rule with optionalOldSelf: asked with hasValue(), value() and orValue(other)."""
+    """The `oldSelf` of a rule with optionalOldSelf, which supports hasValue(), value() and orValue(other)."""
 
     def __init__(self, held: Any) -> None:
         self.held = held
@@ -122,7 +122,9 @@ def to_cel(value: Any, schema: Schema | None) -> Any:
         return _text_to_cel(value, schema.get("format"))
     if isinstance(value, list):
         items = schema.get("items")
-        return _list_type()([to_cel(item, items if isinstance(items, dict) else None) for item in value])
+        return _list_type()(
+            [to_cel(element, items if isinstance(items, dict) else None) for element in value]
+        )
     return _object_to_cel(value, schema)
 
 
@@ -144,19 +146,19 @@ def _object_to_cel(value: dict[str, Any], schema: Schema) -> Any:
 
     properties = schema.get("properties") or {}
     additional = schema.get("additionalProperties")
-    of_other_keys = additional if isinstance(additional, dict) else None
-    fields = {}
+    additional_schema = additional if isinstance(additional, dict) else None
+    fields: dict[Any, Any] = {}
     for key, inner in value.items():
         if key in properties:
             fields[celtypes.StringType(escape(key))] = to_cel(inner, properties[key])
         else:
-            fields[celtypes.StringType(key)] = to_cel(inner, of_other_keys)
+            fields[celtypes.StringType(key)] = to_cel(inner, additional_schema)
     return celtypes.MapType(fields)
 
 
 @lru_cache(maxsize=1)
 def _list_type() -> Any:
-    """A list whose index is checked: Python's would take -1 for the last item."""
+    """Returns a CEL list class that checks its index. Python's lists would accept -1 for the last item."""
     from celpy import celtypes
 
     class List(celtypes.ListType):  # type: ignore[misc]
@@ -207,7 +209,7 @@ _KEYWORDS = frozenset(
 
 @lru_cache(maxsize=1024)
 def escape(name: str) -> str:
-    """A property's name as an identifier of CEL (Kubernetes' escaping rules)."""
+    """Escapes a property name as a CEL identifier, by Kubernetes' rules."""
     if name in _KEYWORDS:
         return f"__{name}__"
     for plain, escaped in (

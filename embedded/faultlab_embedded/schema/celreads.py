@@ -1,7 +1,7 @@
-"""Which part of a value a CEL rule reads.
+"""Extracts the fields of a value that a CEL rule reads.
 
-A rule about `self.status.pod` gives the same answer whatever else the status holds. Leaving the rest out
-spares its conversion, and lets the rule recognize an input that it has seen.
+A rule about `self.status.pod` gives the same result whatever else the status contains. Omitting the rest
+saves converting it, and lets the rule recognize an input that it has seen before.
 """
 
 from __future__ import annotations
@@ -27,19 +27,20 @@ _PATH = re.compile(
 
 
 def part_read_by(rule: str, value: Any) -> Any:
+    """Returns a copy of `value` reduced to the fields that the rule reads through `self` or `oldSelf`."""
     return _part(value, _reads_of(rule))
 
 
 def _part(value: Any, reads: Reads) -> Any:
     if reads is None or not isinstance(value, dict):
         return value
-    part = {}
+    selected: dict[str, Any] = {}
     for key, inner in value.items():
         if key in reads and escape(key) != key:  # The keys of a map are not escaped.
-            part[key] = inner
+            selected[key] = inner
         elif escape(key) in reads:
-            part[key] = _part(inner, reads[escape(key)])
-    return part
+            selected[key] = _part(inner, reads[escape(key)])
+    return selected
 
 
 @lru_cache(maxsize=512)
@@ -52,6 +53,7 @@ def _reads_of(rule: str) -> Reads:
 
 
 def _with_path(reads: Reads, fields: list[str], only_presence: bool) -> Reads:
+    """Returns `reads` extended by one field path. With `only_presence`, the field's value is not needed."""
     if reads is None:
         return None
     if not fields:

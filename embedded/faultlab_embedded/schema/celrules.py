@@ -1,7 +1,7 @@
 """Validates a CRD's CEL rules before they are applied to any object.
 
-Types are not inferred: a rule that adds a number to a text is found when it is asked. Fields of `self` that
-the schema does not have are found here.
+Types are not inferred, so a rule that adds a number to a string fails only when it is evaluated. Fields of
+`self` that the schema does not have are found here.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _TEXTS = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*\"""")
 
 
 def rule_errors(schema: Schema, path: str) -> Iterable[FieldError]:
-    """Everything wrong with the rules of a schema."""
+    """Yields the errors in the rules of a schema and of all schemas below it."""
     for index, rule in enumerate(schema.get(RULES) or ()):
         yield from _check(rule, schema, f"{path}.{RULES}[{index}]")
     for name, child in (schema.get("properties") or {}).items():
@@ -60,18 +60,18 @@ def _compile_error(text: str, schema: Schema) -> str | None:
 
 
 def _undefined_field(text: str, schema: Schema) -> str | None:
-    """A field of self that an object of this schema cannot have, pointed at as Kubernetes does."""
+    """Returns Kubernetes' error for a field of `self` that the schema cannot have, or None."""
     open_ended = schema.get(PRESERVE) or schema.get(EMBEDDED) or "additionalProperties" in schema
     if schema.get("type") != "object" or open_ended:
         return None
-    known = {escape(name) for name in schema.get("properties") or ()}
-    blanked = _TEXTS.sub(lambda found: " " * len(found.group()), text)
+    field_names = {escape(name) for name in schema.get("properties") or ()}
+    blanked = _TEXTS.sub(lambda literal: " " * len(literal.group()), text)
     if not _ANY_SELF.search(blanked):
         return None
-    for found in _FIELD_OF_SELF.finditer(blanked):
-        name = found.group(1)
-        if name not in known and name not in ("apiVersion", "kind", "metadata"):
-            column = found.start(1)
+    for match in _FIELD_OF_SELF.finditer(blanked):
+        name = match.group(1)
+        if name not in field_names and name not in ("apiVersion", "kind", "metadata"):
+            column = match.start(1)
             dots = "." * (column - 1)
             compiler_error = f"ERROR: <input>:1:{column}: undefined field '{name}'"
             return f"compilation failed: {compiler_error}\n | {text}\n | {dots}^"
@@ -79,7 +79,7 @@ def _undefined_field(text: str, schema: Schema) -> str | None:
 
 
 def _shown(rule: dict[str, Any]) -> dict[str, Any]:
-    """A rule as Go shows the struct that it read."""
+    """Returns a rule as Go prints its ValidationRule struct."""
     return {
         "Rule": rule.get("rule") or "",
         "Message": rule.get("message") or "",

@@ -1,5 +1,6 @@
-"""Decodes objects of built-in kinds: values of the wrong type are refused in the words of Go's decoder,
-and what is left is brought into the form that Kubernetes' own types give it.
+"""Decodes objects of built-in kinds as Kubernetes' Go types do.
+
+Values of the wrong type are rejected with the messages of Go's decoder, and the rest is normalized.
 
 Source: Go's `encoding/json` and apimachinery's types with a decoder of their own (Time, MicroTime, Quantity,
 IntOrString).
@@ -35,9 +36,9 @@ _NO_BASE64 = re.compile(r"[^A-Za-z0-9+/=\r\n]")
 
 
 def type_error(value: Any, schema: Schema, struct: str = "", path: str = "") -> str | None:
-    """Returns Go's error for the first value, in the order of the document, that does not fit; or None.
+    """Returns Go's error for the first value, in document order, that has the wrong type; or None.
 
-    `struct` and `path`: the innermost Go type around the value, and the fields that lead to it.
+    `struct` is the innermost Go type around the value, and `path` the fields that lead to it.
     """
     if value is None or schema.get(PRESERVE):
         return None
@@ -55,24 +56,24 @@ def type_error(value: Any, schema: Schema, struct: str = "", path: str = "") -> 
 
 def _of_array(value: list[Any], schema: Schema, struct: str, path: str) -> str | None:
     items = schema.get("items") or {}
-    for item in value:
-        if text := type_error(item, items, struct, path):
+    for element in value:
+        if text := type_error(element, items, struct, path):
             return text
     return None
 
 
 def _of_scalar(value: Any, schema: Schema, struct: str, path: str) -> str | None:
-    kind, found = schema["type"], json_type(value)
-    if (kind, found) == ("string", "string"):
+    kind, actual = schema["type"], json_type(value)
+    if (kind, actual) == ("string", "string"):
         return _of_text(value, schema)
-    if (kind, found) in (("boolean", "bool"), ("number", "number")):
+    if (kind, actual) in (("boolean", "bool"), ("number", "number")):
         return None
-    if (kind, found) == ("integer", "number"):
+    if (kind, actual) == ("integer", "number"):
         limit = _LIMITS[schema.get("format") or "int64"]
         if isinstance(value, int) and -limit <= value < limit:
             return None
-        found = f"number {value}"
-    return mismatch(found, go_type(schema), struct, path)
+        actual = f"number {value}"
+    return mismatch(actual, go_type(schema), struct, path)
 
 
 def _of_object(value: dict[str, Any], schema: Schema, struct: str, path: str) -> str | None:
@@ -91,6 +92,7 @@ def _of_object(value: dict[str, Any], schema: Schema, struct: str, path: str) ->
 
 
 def _own_decoder(value: Any, schema: Schema, struct: str, path: str) -> str | None:
+    """Checks a Quantity or IntOrString, which have their own decoders in Go."""
     if schema.get("format") == "quantity":
         try:
             quantity.parse(value)
@@ -99,8 +101,8 @@ def _own_decoder(value: Any, schema: Schema, struct: str, path: str) -> str | No
         return None
     if isinstance(value, int | str) and not isinstance(value, bool):
         return None
-    found = f"number {value}" if isinstance(value, float) else json_type(value)
-    return mismatch(found, "int32", struct, path)
+    actual = f"number {value}" if isinstance(value, float) else json_type(value)
+    return mismatch(actual, "int32", struct, path)
 
 
 def _of_text(value: str, schema: Schema) -> str | None:
@@ -110,21 +112,21 @@ def _of_text(value: str, schema: Schema) -> str | None:
         try:
             base64.b64decode(value.replace("\n", "").replace("\r", ""), validate=True)
         except ValueError:
-            wrong = _NO_BASE64.search(value)
-            return f"illegal base64 data at input byte {wrong.start() if wrong else len(value)}"
+            illegal = _NO_BASE64.search(value)
+            return f"illegal base64 data at input byte {illegal.start() if illegal else len(value)}"
     return None
 
 
 def _time_error(value: str, layout: str) -> str | None:
     """Returns the error of Go's time.Parse for a text, or None if it is valid."""
     rest = value
-    for part in _LAYOUT.findall(layout):
-        found = re.match(_VALUES.get(part, re.escape(part)), rest)
-        if found is None:
-            stuck = f"cannot parse {_quoted(rest)} as {_quoted(part)}"
-            return f"parsing time {_quoted(value)} as {_quoted(layout)}: {stuck}"
-        rest = rest[found.end() :]
-        if part == "05" and ".000000" not in layout:
+    for element in _LAYOUT.findall(layout):
+        match = re.match(_VALUES.get(element, re.escape(element)), rest)
+        if match is None:
+            detail = f"cannot parse {_quoted(rest)} as {_quoted(element)}"
+            return f"parsing time {_quoted(value)} as {_quoted(layout)}: {detail}"
+        rest = rest[match.end() :]
+        if element == "05" and ".000000" not in layout:
             rest = re.sub(r"^\.\d+", "", rest)
     if rest:
         return f"parsing time {_quoted(value)}: extra text: {_quoted(rest)}"
@@ -136,8 +138,7 @@ def _time_error(value: str, layout: str) -> str | None:
 
 
 def go_type(schema: Schema) -> str:
-    """The Go type of a value, as its decoder names it. Named kinds of text are not distinguished from plain
-    text."""
+    """Returns the name of the Go type for a schema. Named string types are reported as `string`."""
     if GO_TYPE in schema:
         return str(schema[GO_TYPE])
     kind = schema.get("type")
@@ -157,9 +158,9 @@ def go_type(schema: Schema) -> str:
 
 
 def canonical(value: dict[str, Any], schema: Schema) -> None:
-    """Bring a value without type errors into the form that Go's types write, in place.
+    """Normalizes a value without type errors to the form that Go's types write, in place.
 
-    Nulls and empty lists and maps are fields left out; quantities and times are written in one way.
+    Nulls, empty lists and empty maps are omitted, and quantities and times get their canonical spelling.
     """
     properties, additional = schema.get("properties") or {}, schema.get("additionalProperties")
     required = schema.get("required") or ()
@@ -174,7 +175,7 @@ def canonical(value: dict[str, Any], schema: Schema) -> None:
             if key in properties or child.get("type") != "string":
                 del value[key]
             else:
-                value[key] = ""  # a text of a map that is null is an empty one
+                value[key] = ""  # a null in a map of strings becomes an empty string
             continue
         value[key] = _canonical_value(inner, child)
         may_be_empty = child.get("type") != "array" and not isinstance(
@@ -191,7 +192,7 @@ def _canonical_value(value: Any, schema: Schema) -> Any:
         canonical(value, schema)
     elif isinstance(value, list):
         items = schema.get("items") or {}
-        return [_canonical_value(item, items) for item in value]
+        return [_canonical_value(element, items) for element in value]
     elif schema.get("format") == "quantity":
         return quantity.canonical(value)
     elif schema.get("format") == "date-time" and value:
@@ -200,8 +201,8 @@ def _canonical_value(value: Any, schema: Schema) -> Any:
 
 
 def _utc(value: str, layout: str) -> str:
-    moment = datetime.fromisoformat(value).astimezone(UTC)
-    return moment.strftime("%Y-%m-%dT%H:%M:%S.%fZ" if layout == _MICROSECONDS else "%Y-%m-%dT%H:%M:%SZ")
+    time = datetime.fromisoformat(value).astimezone(UTC)
+    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ" if layout == _MICROSECONDS else "%Y-%m-%dT%H:%M:%SZ")
 
 
 def _layout(schema: Schema) -> str:
@@ -214,7 +215,7 @@ def mismatch(found: str, wanted: str, struct: str, path: str) -> str:
 
 
 def json_type(value: Any) -> str:
-    """The JSON type of a value, as Go's decoder names it."""
+    """Returns the JSON type of a value, as Go's decoder names it."""
     if isinstance(value, bool):
         return "bool"
     if isinstance(value, int | float):

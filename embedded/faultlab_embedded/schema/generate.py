@@ -1,9 +1,9 @@
 """Writes `builtin.json`, the schemas of the built-in kinds, from Kubernetes' own OpenAPI documents.
 
 Run as `python -m faultlab_embedded.schema.generate DIRECTORY`, where DIRECTORY is `api/openapi-spec/v3` of a
-checkout
-of kubernetes/kubernetes at the version that `apiserver.settings` names. Only what the served kinds need is
-kept, in the form that `builtin` reads: `$ref` beside its description, int-or-string and quantities marked.
+checkout of kubernetes/kubernetes at the version that `apiserver.settings` names. Only what the served kinds
+need is kept, in the form that `builtin` reads: `$ref` beside its description, int-or-string and quantities
+marked.
 """
 
 from __future__ import annotations
@@ -59,13 +59,15 @@ def main(arguments: list[str]) -> int:
         print("expected one directory: api/openapi-spec/v3 of kubernetes/kubernetes", file=sys.stderr)
         return 2
     source = read_documents(Path(arguments[0]))
-    wanted = [f"{prefix}.{kind}" for prefix, kinds in ROOTS.items() for kind in kinds.split()]
+    pending: list[str] = []
+    for prefix, kinds in ROOTS.items():
+        pending += [f"{prefix}.{kind}" for kind in kinds.split()]
     kept: dict[str, Schema] = {}
-    while wanted:
-        name = wanted.pop()
+    while pending:
+        name = pending.pop()
         if name not in kept:
             kept[name] = convert(source[name], name)
-            wanted += referred(kept[name])
+            pending += referred(kept[name])
     lines = [f"{json.dumps(name)}: {json.dumps(schema)}" for name, schema in sorted(kept.items())]
     OUTPUT.write_text("{\n" + ",\n".join(lines) + "\n}\n")
     print(f"{OUTPUT}: {len(lines)} definitions")
@@ -73,21 +75,21 @@ def main(arguments: list[str]) -> int:
 
 
 def read_documents(directory: Path) -> dict[str, Schema]:
-    """Every definition in a directory of OpenAPI v3 documents."""
-    found: dict[str, Schema] = {}
+    """Returns every definition in a directory of OpenAPI v3 documents, by name."""
+    definitions: dict[str, Schema] = {}
     for path in sorted(directory.glob("*.json")):
-        found |= json.loads(path.read_text())["components"].get("schemas", {})
-    return found
+        definitions |= json.loads(path.read_text())["components"].get("schemas", {})
+    return definitions
 
 
 def convert(schema: Schema, name: str = "") -> Schema:
-    """One definition or part of one, in the form that is kept."""
+    """Converts a definition, or a schema inside one, to the form of `builtin.json`."""
     if name in _SPECIAL:
         described = {"description": schema["description"]} if "description" in schema else {}
         return {**described, "x-kubernetes-int-or-string": True, "format": _SPECIAL[name]}
     result = {key: schema[key] for key in _KEPT if key in schema}
-    for part in schema.get("allOf") or ():
-        result["$ref"] = part["$ref"]
+    for wrapped in schema.get("allOf") or ():
+        result["$ref"] = wrapped["$ref"]
     if "$ref" in schema:
         result["$ref"] = schema["$ref"]
     if "properties" in schema:
@@ -102,7 +104,7 @@ def convert(schema: Schema, name: str = "") -> Schema:
 
 
 def referred(schema: Any) -> Iterable[str]:
-    """The definitions that a schema refers to."""
+    """Yields the names of the definitions that a schema refers to."""
     if isinstance(schema, dict):
         if isinstance(schema.get("$ref"), str):
             yield schema["$ref"].removeprefix(REFERENCE)

@@ -1,8 +1,8 @@
-"""Writes `protobuf.json`, how clients number the fields of the built-in kinds, from Kubernetes' Go types.
+"""Writes `protobuf.json`, the protobuf field numbers of the built-in kinds, from Kubernetes' Go types.
 
 Run as `python -m faultlab_embedded.schema.generate_protobuf DIRECTORY`, where DIRECTORY is
 `staging/src/k8s.io` of a checkout of kubernetes/kubernetes at the version that `apiserver.settings` names.
-The types' own tags have everything: the number, the name in JSON, and what is left out where it is empty.
+The types' struct tags have everything: the number, the JSON name, and whether an empty value is omitted.
 `protobuf` reads the file.
 """
 
@@ -73,23 +73,24 @@ def main(arguments: list[str]) -> int:
         folder = source / ("apimachinery/pkg/apis" if package == _META else "api") / package
         text = (folder / "types.go").read_text()
         structs |= {f"{package}.{name}": body for name, body in _STRUCT.findall(text)}
-        aliases |= {f"{package}.{name}": meant for name, meant in _ALIAS.findall(text)}
-    roots = [kind for line in KINDS for kind in line.split()]
-    wanted = [f"{package}.{kind}" for package in (_META, *PACKAGES) for kind in roots]
+        aliases |= {f"{package}.{name}": underlying for name, underlying in _ALIAS.findall(text)}
+    roots = " ".join(KINDS).split()
+    pending: list[str] = []
+    for package in (_META, *PACKAGES):
+        pending += [f"{package}.{kind}" for kind in roots]
     messages: dict[str, dict[str, str]] = {}
-    while wanted:
-        name = wanted.pop()
+    while pending:
+        name = pending.pop()
         if name in structs and name not in messages:
             messages[name] = dict(_fields(name.partition(".")[0], structs[name], aliases))
-            wanted += [
-                entry.partition("@")[2].rstrip("?") for entry in messages[name].values() if "@" in entry
+            pending += [
+                field.partition("@")[2].rstrip("?") for field in messages[name].values() if "@" in field
             ]
-    kinds = {
-        f"{version} {kind}": f"{package}.{kind}"
-        for package, version in PACKAGES.items()
-        for kind in roots
-        if f"{package}.{kind}" in messages
-    }
+    kinds: dict[str, str] = {}
+    for package, version in PACKAGES.items():
+        for kind in roots:
+            if f"{package}.{kind}" in messages:
+                kinds[f"{version} {kind}"] = f"{package}.{kind}"
     lines = [f'"": {json.dumps(kinds)}']
     lines += [f"{json.dumps(name)}: {json.dumps(fields)}" for name, fields in sorted(messages.items())]
     OUTPUT.write_text("{\n" + ",\n".join(lines) + "\n}\n")
@@ -98,17 +99,19 @@ def main(arguments: list[str]) -> int:
 
 
 def _fields(package: str, body: str, aliases: dict[str, str]) -> Iterator[tuple[str, str]]:
-    """Number -> `NAME TYPE` of each field, with `?` behind where an empty value is left out; no NAME where
-    the message's own fields are inlined."""
-    for found in _FIELD.finditer(body):
-        kind = found["type"]
-        dropped = "omitempty" in found["options"] and not kind.startswith("*")
+    """Yields (number, `NAME TYPE`) for each field of a Go struct.
+
+    A trailing `?` means that an empty value is omitted. NAME is empty if the message's fields are inlined.
+    """
+    for match in _FIELD.finditer(body):
+        kind = match["type"]
+        omit_empty = "omitempty" in match["options"] and not kind.startswith("*")
         described = _described(package, kind.removeprefix("*"), aliases)
-        yield found["number"], f"{found['name']} {described}{'?' if dropped else ''}"
+        yield match["number"], f"{match['name']} {described}{'?' if omit_empty else ''}"
 
 
 def _described(package: str, kind: str, aliases: dict[str, str]) -> str:
-    """A Go type as `protobuf` reads it: a plain one, `@MESSAGE`, `[]` of one or `{}` of one."""
+    """Translates a Go type to the notation of `protobuf.json`: a scalar, `@MESSAGE`, `[]TYPE` or `{}TYPE`."""
     if kind in _PLAIN:
         return _PLAIN[kind]
     if kind.startswith("[]"):

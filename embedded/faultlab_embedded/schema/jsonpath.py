@@ -1,4 +1,4 @@
-"""The part of kubectl's JSONPath that printer columns and selectable fields use.
+"""The subset of kubectl's JSONPath that printer columns and selectable fields use.
 
 `.spec.replicas`, `.metadata.labels['a.b/c']`, `.items[0]`, `.items[*].name`,
 `.status.conditions[?(@.type=="Ready")].status`. Source: kubernetes.io, "JSONPath Support".
@@ -26,15 +26,20 @@ _TOKEN = re.compile(
 
 
 def compile_path(text: str) -> Callable[[Any], list[Any]]:
-    """A function from a value to everything at the path in it. Raises ValueError for what is not
-    understood."""
+    """Compiles a JSONPath to a function that returns all matches in a value.
+
+    Raises ValueError if unsupported.
+    """
     steps = list(_steps(text))
 
     def find(value: Any) -> list[Any]:
-        found = [value]
+        matches = [value]
         for step in steps:
-            found = [inner for outer in found for inner in step(outer)]
-        return found
+            next_matches: list[Any] = []
+            for match in matches:
+                next_matches += step(match)
+            matches = next_matches
+        return matches
 
     return find
 
@@ -68,10 +73,10 @@ def _field(name: str) -> Step:
 
 
 def _item(index: int) -> Step:
-    def item(value: Any) -> list[Any]:
+    def select(value: Any) -> list[Any]:
         return [value[index]] if isinstance(value, list) and -len(value) <= index < len(value) else []
 
-    return item
+    return select
 
 
 def _every(value: Any) -> list[Any]:
@@ -87,7 +92,7 @@ def _filter(path: Callable[[Any], list[Any]], operator: str | None, wanted: Any)
             return bool(found)
         return bool(found) and (found[0] == wanted) is (operator == "==")
 
-    return lambda value: [item for item in value if matches(item)] if isinstance(value, list) else []
+    return lambda value: [element for element in value if matches(element)] if isinstance(value, list) else []
 
 
 def _literal(text: str) -> Any:

@@ -22,7 +22,7 @@ _NOT_EMPTY = ("int-or-string", "quantity")
 
 
 class NotProtobuf(ValueError):
-    """The bytes are no object in Kubernetes' protobuf; the message says why."""
+    """The bytes are not an object in Kubernetes' protobuf encoding. The message says why."""
 
 
 class UnknownKind(ValueError):
@@ -36,13 +36,13 @@ def _table() -> Table:
 
 
 def decode(raw: bytes) -> Object:
-    """An object with its apiVersion and kind. Raises NotProtobuf, UnknownKind."""
+    """Decodes an object, including its apiVersion and kind. Raises NotProtobuf or UnknownKind."""
     if not raw.startswith(MAGIC):
         raise NotProtobuf("it does not begin with Kubernetes' four bytes for protobuf")
     try:
         envelope = dict(_fields(raw[len(MAGIC) :]))
-        about = {number: value.decode() for number, value in _fields(envelope[1])}
-        version, kind = about.get(1, ""), about.get(2, "")
+        type_meta = {number: value.decode() for number, value in _fields(envelope[1])}
+        version, kind = type_meta.get(1, ""), type_meta.get(2, "")
         message = _table()[_KINDS].get(f"{version} {kind}")
         if message is None and kind == "DeleteOptions":
             message = "meta/v1.DeleteOptions"
@@ -54,25 +54,26 @@ def decode(raw: bytes) -> Object:
 
 
 def _fields(data: bytes) -> Iterator[tuple[int, Any]]:
-    """Number and value of each field: an int, or bytes."""
-    at = 0
-    while at < len(data):
-        tag, at = _varint(data, at)
+    """Yields the (number, value) of each field of a message. A value is an int or bytes."""
+    offset = 0
+    while offset < len(data):
+        tag, offset = _varint(data, offset)
         number, wire = tag >> 3, tag & 7
         if wire == 0:
-            value, at = _varint(data, at)
+            value, offset = _varint(data, offset)
             yield number, value - (1 << 64) if value >> 63 else value
         elif wire == 2:
-            length, at = _varint(data, at)
-            if at + length > len(data):
+            length, offset = _varint(data, offset)
+            if offset + length > len(data):
                 raise IndexError
-            yield number, data[at : at + length]
-            at += length
+            yield number, data[offset : offset + length]
+            offset += length
         else:
-            at += {1: 8, 5: 4}[wire]  # floating point, which the kinds served here do not have
+            offset += {1: 8, 5: 4}[wire]  # floating point, which the kinds served here do not have
 
 
 def _varint(data: bytes, at: int) -> tuple[int, int]:
+    """Reads a varint at `offset`. Returns (value, offset after it)."""
     value = shift = 0
     while True:
         byte = data[at]
@@ -86,13 +87,13 @@ def _varint(data: bytes, at: int) -> tuple[int, int]:
 
 
 def _message(name: str, data: bytes) -> Object:
-    known = _table()[name]
+    fields_by_number = _table()[name]
     result: Object = {}
     for number, value in _fields(data):
-        if (entry := known.get(str(number))) is None:
+        if (entry := fields_by_number.get(str(number))) is None:
             continue  # newer than the table
         field, _, kind = entry.partition(" ")
-        kind, dropped = kind.removesuffix("?"), kind.endswith("?")
+        kind, omit_empty = kind.removesuffix("?"), kind.endswith("?")
         if not field:
             result |= _value(kind, value)
         elif kind.startswith("[]"):
@@ -101,9 +102,9 @@ def _message(name: str, data: bytes) -> Object:
             pair = dict(_fields(value))
             result.setdefault(field, {})[pair.get(1, b"").decode()] = _value(kind[2:], pair.get(2, b""))
         else:
-            plain = _value(kind, value)
-            if plain is not None and (plain or not dropped or kind in _NOT_EMPTY):
-                result[field] = plain
+            decoded = _value(kind, value)
+            if decoded is not None and (decoded or not omit_empty or kind in _NOT_EMPTY):
+                result[field] = decoded
     return result
 
 
@@ -111,7 +112,7 @@ def _value(kind: str, value: Any) -> Any:
     if kind.startswith("@"):
         return _message(kind[1:], value)
     if kind.startswith("[]"):  # a list in a map or list is a message with one field
-        return [_value(kind[2:], item) for _, item in _fields(value)]
+        return [_value(kind[2:], element) for _, element in _fields(value)]
     return _PLAIN[kind](value)
 
 
@@ -125,8 +126,8 @@ def _micro_time(value: bytes) -> str | None:
     if not value:
         return None
     parts = dict(_fields(value))
-    moment = datetime.fromtimestamp(parts.get(1, 0), UTC).replace(microsecond=parts.get(2, 0) // 1000)
-    return moment.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    time = datetime.fromtimestamp(parts.get(1, 0), UTC).replace(microsecond=parts.get(2, 0) // 1000)
+    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def _int_or_string(value: bytes) -> int | str:

@@ -1,6 +1,6 @@
-"""Quantities (`500m`, `256Mi`, `1e3`): their values, and the one spelling that Kubernetes stores.
+"""Parses quantities (`500m`, `256Mi`, `1e3`), and gives the canonical spelling that Kubernetes stores.
 
-Source: apimachinery `api/resource`. Finer than a billionth is rounded up, as there.
+Source: apimachinery `api/resource`. As there, precision finer than a billionth is rounded up.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ PATTERN_TEXT = "quantities must match the regular expression '^([+-]?[0-9.]+)([e
 
 
 def parse(text: Any) -> Decimal:
-    """The value of a quantity; ValueError where it is none."""
+    """Returns the value of a quantity. Raises ValueError if the text is not one."""
     match = _QUANTITY.fullmatch(str(text))
     if match is None:
         raise ValueError(PATTERN_TEXT)
@@ -45,8 +45,10 @@ def parse(text: Any) -> Decimal:
 
 
 def canonical(text: Any) -> str:
-    """The stored spelling: a whole number with the largest suffix that allows one. ValueError as in
-    `parse`."""
+    """Returns the canonical spelling: a whole number with the largest suffix that allows one.
+
+    Raises ValueError like `parse`.
+    """
     value = parse(text)
     match = _QUANTITY.fullmatch(str(text))
     assert match is not None
@@ -72,7 +74,7 @@ def _with_suffix(value: Decimal) -> str:
 
 
 def _exponential(value: Decimal) -> str:
-    """Exponents are multiples of three and never 0."""
+    """Formats a value with an exponent, which is a multiple of three and is omitted if 0."""
     if value == 0:
         return "0"
     for exponent in range(18, -10, -3):

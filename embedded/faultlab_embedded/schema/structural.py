@@ -1,4 +1,4 @@
-"""Structural schemas at work: pruning and defaulting. See `validation` for checking.
+"""Pruning and defaulting by structural schemas. See `validation` for checking.
 
 Source: kubernetes.io, "Extend the Kubernetes API with CustomResourceDefinitions". Used for custom resources
 with the schema of their CRD, and for built-in kinds with the schemas of `builtin`.
@@ -19,77 +19,77 @@ INT_OR_STRING = "x-kubernetes-int-or-string"
 
 
 def prune(value: Any, schema: Schema, *, root: bool = False, path: str = "") -> list[str]:
-    """Drop what the schema does not know, in place; the paths that were dropped.
+    """Removes the fields that the schema does not declare, in place. Returns their paths.
 
-    At the root `metadata` is left alone: it has a schema of its own.
+    At the `root`, `metadata` is left alone, since it has a schema of its own.
     """
+    dropped: list[str] = []
     if isinstance(value, list):
         items = schema.get("items")
-        if not isinstance(items, dict):
-            return []
-        return [
-            dropped
-            for index, item in enumerate(value)
-            for dropped in prune(item, items, path=f"{path}[{index}]")
-        ]
+        if isinstance(items, dict):
+            for index, element in enumerate(value):
+                dropped += prune(element, items, path=f"{path}[{index}]")
+        return dropped
     if not isinstance(value, dict):
-        return []
-    dropped: list[str] = []
+        return dropped
     properties = schema.get("properties") or {}
     additional = schema.get("additionalProperties")
     implied = IMPLIED if root or schema.get(EMBEDDED) else ()
     for key in list(value):
-        below = f"{path}.{key}" if path else key
+        child_path = f"{path}.{key}" if path else key
         if key in implied:
             continue
         if key in properties:
-            dropped += prune(value[key], properties[key], path=below)
+            dropped += prune(value[key], properties[key], path=child_path)
         elif isinstance(additional, dict):
-            dropped += prune(value[key], additional, path=below)
+            dropped += prune(value[key], additional, path=child_path)
         elif not additional and not schema.get(PRESERVE):
-            dropped.append(below)
+            dropped.append(child_path)
             del value[key]
     return dropped
 
 
 def prune_embedded(value: Any, schema: Schema, metadata: Schema, *, path: str = "") -> list[str]:
-    """Drop what the metadata of embedded resources does not know, in place; the paths that were dropped."""
+    """Removes unknown fields from the metadata of embedded resources, in place. Returns their paths."""
     if isinstance(value, list):
         items = schema.get("items")
-        inner = [(f"{path}[{index}]", item, items) for index, item in enumerate(value)]
+        children = [(f"{path}[{index}]", element, items) for index, element in enumerate(value)]
     elif isinstance(value, dict):
         properties, additional = schema.get("properties") or {}, schema.get("additionalProperties")
-        inner = [
-            (f"{path}.{key}" if path else key, item, properties.get(key, additional))
-            for key, item in value.items()
+        children = [
+            (f"{path}.{key}" if path else key, field_value, properties.get(key, additional))
+            for key, field_value in value.items()
         ]
     else:
         return []
     dropped: list[str] = []
     if isinstance(value, dict) and schema.get(EMBEDDED) and isinstance(value.get("metadata"), dict):
         dropped += prune(value["metadata"], metadata, path=f"{path}.metadata")
-    for below, item, child in inner:
-        if isinstance(child, dict):
-            dropped += prune_embedded(item, child, metadata, path=below)
+    for child_path, child_value, child_schema in children:
+        if isinstance(child_schema, dict):
+            dropped += prune_embedded(child_value, child_schema, metadata, path=child_path)
     return dropped
 
 
 def whole_numbers(value: Any) -> Any:
-    """The value with whole numbers written as such (2.0 as 2), as Go writes what it read."""
+    """Returns the value with whole floats turned into ints (2.0 to 2), as Go writes them."""
     if isinstance(value, dict):
         return {key: whole_numbers(inner) for key, inner in value.items()}
     if isinstance(value, list):
-        return [whole_numbers(item) for item in value]
+        return [whole_numbers(element) for element in value]
     return int(value) if isinstance(value, float) and value.is_integer() and abs(value) < 1e21 else value
 
 
 def set_defaults(value: Any, schema: Schema) -> None:
-    """Fill in defaults, in place. A null that the schema does not allow counts as left out, and goes."""
+    """Fills in defaults, in place.
+
+    A null that the schema does not allow is removed, and counts as missing.
+    """
     if isinstance(value, list):
         items = schema.get("items")
         if isinstance(items, dict):
-            for item in value:
-                set_defaults(item, items)
+            for element in value:
+                set_defaults(element, items)
         return
     if not isinstance(value, dict):
         return

@@ -1,4 +1,4 @@
-"""Checks a value against a structural schema, in the words of kube-apiserver (kube-openapi's validators)."""
+"""Validates a value against a structural schema, with the messages of kube-apiserver (kube-openapi)."""
 
 from __future__ import annotations
 
@@ -19,21 +19,21 @@ from faultlab_embedded.schema.structural import EMBEDDED, INT_OR_STRING, Schema
 from faultlab_embedded.store.errors import FieldError
 
 NOWHERE = "<nil>"
-"""The field of errors that belong to none, as kube-apiserver prints it."""
+"""The field path of errors that belong to no field, as kube-apiserver prints it."""
 
 
 def validate(value: Any, schema: Schema, path: str = "") -> list[FieldError]:
-    """Everything in `value` that the schema does not allow."""
+    """Returns an error for everything in `value` that the schema does not allow."""
     if value is None:
         if schema.get("nullable") or not schema.get("type"):
             return []
         return [_wrong_type(path, value, schema["type"])]
-    wanted = schema.get("type")
+    expected = schema.get("type")
     if schema.get(INT_OR_STRING):
         if isinstance(value, bool) or not isinstance(value, int | str):
             return [_wrong_type(path, value, "integer,string")]
-    elif wanted and not _has_type(value, wanted):
-        return [_wrong_type(path, value, wanted)]
+    elif expected and not _has_type(value, expected):
+        return [_wrong_type(path, value, expected)]
     errors = list(_enum(value, schema, path))
     if isinstance(value, bool):
         pass
@@ -57,10 +57,10 @@ def _object(value: dict[str, Any], schema: Schema, path: str) -> Iterable[FieldE
                 detail = "must not be empty" if name in value else ""
                 yield FieldError.required(_join(path, name), detail)
     count = len(value)
-    if (most := schema.get("maxProperties")) is not None and count > most:
-        yield FieldError.too_many(path, count, most)
-    if (least := schema.get("minProperties")) is not None and count < least:
-        yield FieldError.invalid(path, count, f"{path} in body should have at least {least} properties")
+    if (maximum := schema.get("maxProperties")) is not None and count > maximum:
+        yield FieldError.too_many(path, count, maximum)
+    if (minimum := schema.get("minProperties")) is not None and count < minimum:
+        yield FieldError.invalid(path, count, f"{path} in body should have at least {minimum} properties")
     additional = schema.get("additionalProperties")
     for key, inner in value.items():
         child = properties.get(key, additional)
@@ -72,16 +72,16 @@ def _object(value: dict[str, Any], schema: Schema, path: str) -> Iterable[FieldE
 
 
 def _array(value: list[Any], schema: Schema, path: str) -> Iterable[FieldError]:
-    if (most := schema.get("maxItems")) is not None and len(value) > most:
-        yield FieldError.too_many(path, len(value), most)
-    if (least := schema.get("minItems")) is not None and len(value) < least:
-        yield FieldError.invalid(path, len(value), f"{path} in body should have at least {least} items")
+    if (maximum := schema.get("maxItems")) is not None and len(value) > maximum:
+        yield FieldError.too_many(path, len(value), maximum)
+    if (minimum := schema.get("minItems")) is not None and len(value) < minimum:
+        yield FieldError.invalid(path, len(value), f"{path} in body should have at least {minimum} items")
     if schema.get("uniqueItems") and len(set(map(_identity, value))) < len(value):
         yield FieldError.invalid(path, value, f"{path} in body shouldn't contain duplicates")
     items = schema.get("items")
     if isinstance(items, dict):
-        for index, item in enumerate(value):
-            yield from validate(item, items, f"{path}[{index}]")
+        for index, element in enumerate(value):
+            yield from validate(element, items, f"{path}[{index}]")
     yield from _list_type(value, schema, path)
 
 
@@ -90,31 +90,31 @@ def _list_type(value: list[Any], schema: Schema, path: str) -> Iterable[FieldErr
     keys = schema.get("x-kubernetes-list-map-keys") or []
     if kind not in ("set", "map"):
         return
-    known: set[bytes] = set()
-    for index, item in enumerate(value):
-        shown = item
+    seen_keys: set[bytes] = set()
+    for index, element in enumerate(value):
+        key_values = element
         if kind == "map":
-            if not isinstance(item, dict):
+            if not isinstance(element, dict):
                 continue
-            shown = {key: item.get(key) for key in keys if key in item}
-        identity = _identity(shown)
-        if identity in known:
-            yield FieldError.duplicate(f"{path}[{index}]", shown)
-        known.add(identity)
+            key_values = {key: element.get(key) for key in keys if key in element}
+        identity = _identity(key_values)
+        if identity in seen_keys:
+            yield FieldError.duplicate(f"{path}[{index}]", key_values)
+        seen_keys.add(identity)
 
 
 def _number(value: float, schema: Schema, path: str) -> Iterable[FieldError]:
-    least, most = schema.get("minimum"), schema.get("maximum")
-    if least is not None:
+    minimum, maximum = schema.get("minimum"), schema.get("maximum")
+    if minimum is not None:
         exclusive = schema.get("exclusiveMinimum") is True
-        if value < least or (exclusive and value == least):
-            than = "greater than" if exclusive else "greater than or equal to"
-            yield FieldError.invalid(path, value, f"{path} in body should be {than} {_plain(least)}")
-    if most is not None:
+        if value < minimum or (exclusive and value == minimum):
+            comparison = "greater than" if exclusive else "greater than or equal to"
+            yield FieldError.invalid(path, value, f"{path} in body should be {comparison} {_plain(minimum)}")
+    if maximum is not None:
         exclusive = schema.get("exclusiveMaximum") is True
-        if value > most or (exclusive and value == most):
-            than = "less than" if exclusive else "less than or equal to"
-            yield FieldError.invalid(path, value, f"{path} in body should be {than} {_plain(most)}")
+        if value > maximum or (exclusive and value == maximum):
+            comparison = "less than" if exclusive else "less than or equal to"
+            yield FieldError.invalid(path, value, f"{path} in body should be {comparison} {_plain(maximum)}")
     step = schema.get("multipleOf")
     if step and abs(value / step - round(value / step)) > 1e-9:
         yield FieldError.invalid(path, value, f"{path} in body should be a multiple of {_plain(step)}")
@@ -125,14 +125,14 @@ def _number(value: float, schema: Schema, path: str) -> Iterable[FieldError]:
 
 def _string(value: str, schema: Schema, path: str) -> Iterable[FieldError]:
     pattern = schema.get("pattern")
-    if (most := schema.get("maxLength")) is not None and len(value) > most:
-        yield FieldError.too_long(path, most)
-    elif (least := schema.get("minLength")) is not None and len(value) < least:
-        yield FieldError.invalid(path, value, f"{path} in body should be at least {least} chars long")
+    if (max_length := schema.get("maxLength")) is not None and len(value) > max_length:
+        yield FieldError.too_long(path, max_length)
+    elif (min_length := schema.get("minLength")) is not None and len(value) < min_length:
+        yield FieldError.invalid(path, value, f"{path} in body should be at least {min_length} chars long")
     elif pattern and not _pattern(pattern).search(value):
         yield FieldError.invalid(path, value, f"{path} in body should match '{pattern}'")
-    known = _FORMATS.get(schema.get("format", ""))
-    if known is not None and not _parses(known, value):
+    parse_format = _FORMATS.get(schema.get("format", ""))
+    if parse_format is not None and not _parses(parse_format, value):
         detail = f'{path} in body must be of type {schema["format"]}: "{value}"'
         yield FieldError.type_invalid(path, value, detail)
 
@@ -144,27 +144,29 @@ def _enum(value: Any, schema: Schema, path: str) -> Iterable[FieldError]:
 
 
 def _combined(value: Any, schema: Schema, path: str) -> Iterable[FieldError]:
-    """allOf, anyOf, oneOf and not. A value that fits none is reported with the errors of the nearest
-    alternative."""
-    for part in schema.get("allOf") or ():
-        yield from validate(value, part, path)
-    for word, text in (
+    """Validates allOf, anyOf, oneOf and not.
+
+    A value that matches no alternative is also reported with the errors of the nearest one.
+    """
+    for subschema in schema.get("allOf") or ():
+        yield from validate(value, subschema, path)
+    for keyword, text in (
         ("anyOf", "must validate at least one schema (anyOf)"),
         ("oneOf", "must validate one and only one schema (oneOf). Found none valid"),
     ):
-        tried = [validate(value, option, path) for option in schema.get(word) or ()]
-        if tried and all(tried):
+        errors_by_option = [validate(value, option, path) for option in schema.get(keyword) or ()]
+        if errors_by_option and all(errors_by_option):
             yield _of_the_whole(path, text)
-            yield from min(tried, key=len)
-        elif word == "oneOf" and (fitting := tried.count([])) > 1:
-            text = f"must validate one and only one schema (oneOf). Found {fitting} valid alternatives"
+            yield from min(errors_by_option, key=len)
+        elif keyword == "oneOf" and (match_count := errors_by_option.count([])) > 1:
+            text = f"must validate one and only one schema (oneOf). Found {match_count} valid alternatives"
             yield _of_the_whole(path, text)
     if (excluded := schema.get("not")) is not None and not validate(value, excluded, path):
         yield _of_the_whole(path, "must not validate the schema (not)")
 
 
 def _of_the_whole(path: str, text: str) -> FieldError:
-    """An error that kube-apiserver cannot place in a field."""
+    """Builds an error that kube-apiserver does not attribute to a field."""
     return FieldError.invalid(NOWHERE, "", f'"{path}" {text}')
 
 
@@ -187,7 +189,7 @@ def _has_type(value: Any, wanted: str) -> bool:
 
 
 def type_name(value: Any) -> str:
-    """The JSON type of a value."""
+    """Returns the JSON Schema type name of a value."""
     if value is None:
         return "null"
     if isinstance(value, bool):
@@ -197,8 +199,8 @@ def type_name(value: Any) -> str:
 
 
 def _wrong_type(path: str, value: Any, wanted: str) -> FieldError:
-    found = type_name(value)
-    return FieldError.type_invalid(path, found, f'{path} in body must be of type {wanted}: "{found}"')
+    actual = type_name(value)
+    return FieldError.type_invalid(path, actual, f'{path} in body must be of type {wanted}: "{actual}"')
 
 
 def _join(path: str, name: str) -> str:
@@ -210,6 +212,7 @@ def _plain(number: float) -> str:
 
 
 def _identity(value: Any) -> bytes:
+    """Returns bytes that are equal for equal JSON values."""
     if isinstance(value, float) and value.is_integer():
         value = int(value)
     return msgspec.json.encode(value, order="sorted")

@@ -16,7 +16,7 @@ _FORBIDDEN = ("$ref", "definitions", "dependencies", "patternProperties", "addit
 
 
 def check_schema(schema: Schema, path: str, *, root: bool = True) -> Iterable[FieldError]:
-    """Everything that Kubernetes refuses in a schema and that this server relies on."""
+    """Yields Kubernetes' errors for a schema, as far as this server relies on those checks."""
     for key in _FORBIDDEN:
         if key in schema:
             yield FieldError.forbidden(f"{path}.{key}", f"{key} is not supported in a structural schema")
@@ -83,13 +83,13 @@ def _check_default(schema: Schema, path: str) -> Iterable[FieldError]:
 def _copied(value: Any) -> Any:
     if isinstance(value, dict):
         return {key: _copied(inner) for key, inner in value.items()}
-    return [_copied(item) for item in value] if isinstance(value, list) else value
+    return [_copied(element) for element in value] if isinstance(value, list) else value
 
 
 def _error_text(error: Exception) -> str:
-    """RE2's text in the words of Go's, which is the same library in another language."""
+    """Rewords an RE2 error as Go's regexp, which is the same library in another language, would give it."""
     text = error.args[0] if error.args else ""
     text = text.decode(errors="replace") if isinstance(text, bytes) else str(text)
-    what, _, where = text.partition(": ")
-    what = what.replace("missing )", "missing closing )").replace("missing ]", "missing closing ]")
-    return f"{what}: `{where}`"
+    problem, _, fragment = text.partition(": ")
+    problem = problem.replace("missing )", "missing closing )").replace("missing ]", "missing closing ]")
+    return f"{problem}: `{fragment}`"

@@ -1,1 +1,1 @@
-"""Object storage, updates and watches (`Registry` is the one entry)."""
+"""Object storage, updates and watches. `Registry` is the only entry point."""

@@ -1,5 +1,4 @@
-"""The resources that are served: their names in every spelling that clients use, and the behaviour of
-each."""
+"""The served resources: their names in every spelling that clients use, and each one's behaviour."""
 
 from __future__ import annotations
 
@@ -27,11 +26,11 @@ class Conversion(Protocol):
     """Converts objects for a view of another resource (`Resource.stored_as`)."""
 
     def outgoing(self, obj: Object) -> Object:
-        """A stored object as the view shows it."""
+        """Converts a stored object to the view's form."""
         ...
 
     def incoming(self, obj: Object) -> Object:
-        """An object of the view as it is stored."""
+        """Converts an object of the view to its stored form."""
         ...
 
 
@@ -55,24 +54,24 @@ class Resource:
     strategies: dict[str, Strategy] = field(default_factory=dict)
     custom: bool = False
     stored_as: str | None = None
-    """The key of the resource that really holds the objects, where this one is a view of it."""
+    """The key of the resource that stores the objects, if this resource is only a view of it."""
     collection_deletes: bool = True
     """Whether all objects of a namespace, or of the cluster, can be deleted in one request."""
     warning: str = ""
     """An optional warning returned with every request for this resource."""
     returns_deleted: bool = False
-    """Whether a delete answers with the object even where it is gone (Kubernetes decides it kind by kind)."""
+    """Whether a delete returns the object even if it is gone. Kubernetes decides this for each kind."""
     selectable: frozenset[str] = frozenset()
     """Fields that a field selector may name, besides metadata.name and metadata.namespace."""
     name_rule: Callable[[str, str], list[FieldError]] = names.subdomain
     conversion: Conversion | None = None
-    """Between this view and what is stored; given together with `stored_as`."""
+    """Converts between this view and the stored objects. Set together with `stored_as`."""
     columns: dict[str, tuple[dict[str, Any], ...]] = field(default_factory=dict)
     """Printer columns by version, as CRDs give them (name, type, jsonPath, ...)."""
 
     @property
     def key(self) -> str:
-        """`plural[.group]`, the name by which the registry knows it."""
+        """The resource's name in the registry: `plural[.group]`."""
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
     @property
@@ -80,12 +79,12 @@ class Resource:
         return f"{self.kind}List"
 
     def api_version(self, version: str | None = None) -> str:
-        """`group/version` (or `version` in the core group) of the given or the storage version."""
+        """Returns `group/version` (just `version` in the core group), by default for the storage version."""
         version = version or self.storage_version
         return f"{self.group}/{version}" if self.group else version
 
     def strategy(self, version: str | None = None) -> Strategy:
-        """Returns the strategy of a served version; the storage version's where none is given."""
+        """Returns the strategy of a served version, by default the storage version."""
         return self.strategies[version or self.storage_version]
 
 
@@ -98,12 +97,12 @@ class Catalog:
         """Grows with every change, for caches of discovery and OpenAPI."""
 
     def add(self, resource: Resource) -> None:
-        """Serve a resource, in place of one with the same key."""
+        """Serves a resource, replacing any with the same key."""
         self._by_key[resource.key] = resource
         self.revision += 1
 
     def remove(self, key: str) -> None:
-        """Stop serving a resource; its objects are not touched."""
+        """Stops serving a resource. Its objects are not touched."""
         if self._by_key.pop(key, None) is not None:
             self.revision += 1
 
@@ -114,25 +113,28 @@ class Catalog:
         return self._by_key.get(key)
 
     def get(self, key: str) -> Resource:
-        """The resource with this key (`pods`, `statefulsets.apps`); NotFound where it is not served."""
+        """Returns the resource with this key (`pods`, `statefulsets.apps`).
+
+        Raises NotFound if there is none.
+        """
         resource = self._by_key.get(key)
         if resource is None:
             raise NotFound(f'the server doesn\'t have a resource type "{key}"')
         return resource
 
     def at_path(self, group: str, version: str, plural: str) -> Resource:
-        """The resource behind `/apis/GROUP/VERSION/.../PLURAL`; NotFound where it is not served."""
+        """Returns the resource at `/apis/GROUP/VERSION/.../PLURAL`. Raises NotFound if there is none."""
         resource = self._by_key.get(f"{plural}.{group}" if group else plural)
         if resource is None or version not in resource.versions:
             raise NotFound.path() if self.is_own_group(group) else NotServed()
         return resource
 
     def is_own_group(self, group: str) -> bool:
-        """Whether a group is Kubernetes' own and served; others come with CRDs or are not there."""
+        """Returns whether the group has a built-in resource, as opposed to only CRDs or nothing."""
         return any(resource.group == group and not resource.custom for resource in self._by_key.values())
 
     def of_kind(self, api_version: str, kind: str) -> Resource:
-        """The resource whose objects carry this apiVersion and kind; NotFound where none does."""
+        """Returns the resource for an apiVersion and kind. Raises NotFound if there is none."""
         group, _, version = api_version.rpartition("/")
         for resource in self._by_key.values():
             if resource.kind == kind and resource.group == group and version in resource.versions:

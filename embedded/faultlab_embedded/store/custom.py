@@ -41,7 +41,7 @@ _MOST_REPLICAS = 2**31 - 1
 
 
 class CustomStrategy(Strategy):
-    """Objects of one version of a CRD: shaped, defaulted and checked by its schema and its CEL rules."""
+    """Prunes, defaults and validates the objects of one CRD version, by its schema and its CEL rules."""
 
     def __init__(self, schema: Schema, *, has_status: bool, scale: ScalePaths | None = None) -> None:
         properties = {**(schema.get("properties") or {}), "metadata": object_meta()}
@@ -57,10 +57,10 @@ class CustomStrategy(Strategy):
 
     def decode(self, obj: Object) -> list[str]:
         meta = obj["metadata"]
-        wrong = type_error(meta, object_meta(), "ObjectMeta")
-        if wrong is not None:
+        problem = type_error(meta, object_meta(), "ObjectMeta")
+        if problem is not None:
             kind, version = obj["kind"], obj["apiVersion"].rpartition("/")[2]
-            raise Undecodable(kind, version, kind, wrong)
+            raise Undecodable(kind, version, kind, problem)
         unknown = prune(meta, object_meta(), path="metadata")
         canonical(meta, object_meta())
         for key in [key for key in obj if key not in IMPLIED]:
@@ -81,7 +81,7 @@ class CustomStrategy(Strategy):
         if not self._rules:
             return errors
         if any(error.reason in _BLOCKING for error in errors):
-            # Rules may rely on the schema: they are asked only of what has the right shape.
+            # Rules may rely on the schema, so they are evaluated only for objects of the right shape.
             return [*errors, _RULES_NOT_ASKED]
         return [*errors, *self._rules.check(obj, old)]
 
@@ -90,8 +90,8 @@ class CustomStrategy(Strategy):
         schema = (self._schema.get("properties") or {}).get("status")
         if schema is None or "status" not in obj:
             return []
-        found = validate(obj["status"], schema)
-        return [FieldError(e.reason, f"status.{e.field}".rstrip("."), e.text) for e in found]
+        errors = validate(obj["status"], schema)
+        return [FieldError(error.reason, f"status.{error.field}".rstrip("."), error.text) for error in errors]
 
     def counts_as_spec(self, obj: Object) -> Object:
         hidden = ("metadata", "status") if self._has_status else ("metadata",)
@@ -99,7 +99,7 @@ class CustomStrategy(Strategy):
 
 
 def custom_resource(crd: Object) -> Resource:
-    """The resource that a valid CRD defines."""
+    """Builds the resource that a valid CRD defines."""
     spec = crd["spec"]
     served = sorted(
         (version for version in spec["versions"] if version["served"]), key=_preference, reverse=True
@@ -107,7 +107,7 @@ def custom_resource(crd: Object) -> Resource:
     storage = next(version for version in spec["versions"] if version["storage"])
     subresources = storage.get("subresources") or {}
     has_status = "status" in subresources
-    every = {version["name"]: version for version in (*served, storage)}
+    versions_by_name = {version["name"]: version for version in (*served, storage)}
     names = spec["names"]
     return Resource(
         group=spec["group"],
@@ -128,14 +128,15 @@ def custom_resource(crd: Object) -> Resource:
                 has_status=has_status,
                 scale=_scale((version.get("subresources") or {}).get("scale")),
             )
-            for name, version in every.items()
+            for name, version in versions_by_name.items()
         },
         custom=True,
         selectable=frozenset(
             field["jsonPath"].removeprefix(".") for field in storage.get("selectableFields") or ()
         ),
         columns={
-            name: tuple(version.get("additionalPrinterColumns") or ()) for name, version in every.items()
+            name: tuple(version.get("additionalPrinterColumns") or ())
+            for name, version in versions_by_name.items()
         },
     )
 
@@ -144,23 +145,25 @@ def _scale_errors(obj: Object, scale: ScalePaths | None, roots: tuple[str, ...])
     """Validates the values that the scale subresource reads."""
     if scale is None:
         return []
-    found = []
+    errors: list[FieldError] = []
     for path in (scale.spec_replicas, scale.status_replicas):
         if path.partition(".")[0] in roots:
-            found += _replicas_errors(obj, f".{path}")
-    return found
+            errors += _replicas_errors(obj, f".{path}")
+    return errors
 
 
 def _replicas_errors(obj: Object, path: str) -> list[FieldError]:
     value: Any = obj
-    for part in path.removeprefix(".").split("."):
-        if not isinstance(value, dict) or part not in value:
+    for key in path.removeprefix(".").split("."):
+        if not isinstance(value, dict) or key not in value:
             return []
-        value = value[part]
+        value = value[key]
     if isinstance(value, bool) or not isinstance(value, int):
-        shown = json.dumps(value) if isinstance(value, bool) else value
-        named = {str: "string", float: "float64", bool: "bool", dict: "map[string]interface {}"}
-        text = f"{path} accessor error: {shown} is of the type {named.get(type(value), '[]interface {}')}"
+        go_value = json.dumps(value) if isinstance(value, bool) else value
+        go_types = {str: "string", float: "float64", bool: "bool", dict: "map[string]interface {}"}
+        text = (
+            f"{path} accessor error: {go_value} is of the type {go_types.get(type(value), '[]interface {}')}"
+        )
         return [FieldError.invalid(path, 0, f"{text}, expected int64")]
     if value < 0:
         return [FieldError.invalid(path, value, "should be a non-negative integer")]
@@ -181,11 +184,11 @@ def _scale(paths: dict[str, Any] | None) -> ScalePaths | None:
 
 
 def _preference(version: dict[str, Any]) -> tuple[int, int, int]:
-    """Kubernetes' order of versions: v2 before v1 before v1beta2 before v1beta1 before v1alpha1."""
+    """Returns a sort key for Kubernetes' version priority: v2 > v1 > v1beta2 > v1beta1 > v1alpha1."""
     name = str(version["name"])
     for rank, word in ((1, "beta"), (0, "alpha")):
-        major, found, minor = name.removeprefix("v").partition(word)
-        if found and major.isdigit():
+        major, separator, minor = name.removeprefix("v").partition(word)
+        if separator and major.isdigit():
             return rank, int(major), int(minor or 0)
     major = name.removeprefix("v")
     return (2, int(major), 0) if major.isdigit() else (-1, 0, 0)

@@ -31,7 +31,7 @@ create table if not exists meta (key text primary key, value integer not null) w
 
 
 class Database:
-    """Objects on disk; `path` None keeps nothing. Raises InternalError for a file it cannot work with."""
+    """Stores objects in SQLite, or nowhere if `path` is None. Raises InternalError for an unusable file."""
 
     def __init__(self, path: Path | None) -> None:
         self._path = path
@@ -61,7 +61,7 @@ class Database:
         return version
 
     def load(self) -> Iterator[Record]:
-        """Every object."""
+        """Yields every stored object, in the order of their versions."""
         if self._connection is None:
             return
         rows = self._connection.execute(
@@ -72,15 +72,15 @@ class Database:
             yield Record(resource, namespace, name, meta["uid"], version, meta.get("labels") or {}, data)
 
     def put(self, record: Record) -> None:
-        """Store a record in place of the one before."""
+        """Stores a record, replacing the object's previous one."""
         row = (record.resource, record.namespace, record.name, record.version, record.raw)
         self._write(record.version, "insert or replace into objects values (?, ?, ?, ?, ?)", row)
 
     def remove(self, record: Record) -> None:
-        """Forget an object; `record` carries the version of its removal."""
-        where = (record.resource, record.namespace, record.name)
+        """Deletes an object. `record` carries the version of its removal."""
+        key = (record.resource, record.namespace, record.name)
         self._write(
-            record.version, "delete from objects where resource = ? and namespace = ? and name = ?", where
+            record.version, "delete from objects where resource = ? and namespace = ? and name = ?", key
         )
 
     def _write(self, version: int, statement: str, values: tuple[object, ...]) -> None:
@@ -97,7 +97,7 @@ class Database:
             raise InternalError(f"the objects' file {self._path} cannot be written: {error}") from error
 
     def close(self) -> None:
-        """Fold the write-ahead log into the file. Safe to call twice."""
+        """Closes the database, which folds the write-ahead log into the file. Idempotent."""
         if self._connection is not None:
             self._connection.close()
             self._connection = None

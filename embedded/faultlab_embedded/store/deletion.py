@@ -1,5 +1,4 @@
-"""Decides when an object is deleted: at once, after a grace period, or when its last finalizer is taken
-away."""
+"""Decides when an object is deleted: at once, after a grace period, or when its last finalizer is removed."""
 
 from __future__ import annotations
 
@@ -26,8 +25,11 @@ _CONTAINERS = ("namespaces", "customresourcedefinitions.apiextensions.k8s.io")
 
 @dataclass(frozen=True, slots=True)
 class DeleteOptions:
-    """The options of a delete request. `uid` and `version` are preconditions; without a `propagation` it is
-    the one that an earlier delete asked for, else the kind's."""
+    """The options of a delete request.
+
+    `uid` and `version` are preconditions. Without a `propagation`, the one from an earlier delete applies, or
+    else the kind's default.
+    """
 
     grace_seconds: int | None = None
     propagation: str | None = None
@@ -38,34 +40,37 @@ class DeleteOptions:
 
 @dataclass(frozen=True, slots=True)
 class Removal:
-    """An object after a delete: `gone`, or marked and still there."""
+    """The result of a delete: the object is either `gone`, or marked for deletion and still there."""
 
     obj: Object
     gone: bool
 
 
 def check_preconditions(kind: Resource, record: Record, options: DeleteOptions) -> None:
-    """Raises Conflict where the object is not the one that is meant; it names the kind, not the resource."""
-    named = f"{kind.kind}.{kind.group}".rstrip(".")
+    """Raises Conflict if the object's uid or version differs from the preconditions.
+
+    The error names the kind, not the resource.
+    """
+    qualified_kind = f"{kind.kind}.{kind.group}".rstrip(".")
     if options.uid is not None and options.uid != record.uid:
-        why = (
+        reason = (
             f"the UID in the precondition ({options.uid}) does not match the UID in record ({record.uid}). "
             "The object might have been deleted and then recreated"
         )
-        raise Conflict.of(named, record.name, why)
+        raise Conflict.of(qualified_kind, record.name, reason)
     if options.version is not None and options.version != str(record.version):
-        why = (
+        reason = (
             f"the ResourceVersion in the precondition ({options.version}) does not match the ResourceVersion "
             f"in record ({record.version}). The object might have been modified"
         )
-        raise Conflict.of(named, record.name, why)
+        raise Conflict.of(qualified_kind, record.name, reason)
 
 
 def mark(resource: str, obj: Object, options: DeleteOptions, *, holds_content: bool) -> bool:
-    """Mark an object as being deleted, in place; True where nothing keeps it and it may go at once.
+    """Marks an object as being deleted, in place. Returns True if it can be removed at once.
 
-    `holds_content` marks a namespace or CRD with objects in it. A grace period may be shortened by a second
-    delete, never lengthened.
+    `holds_content` is for a namespace or CRD that still has objects. A second delete may shorten the grace
+    period, but never lengthen it.
     """
     meta = obj["metadata"]
     _set_propagation(meta, options.propagation or default_propagation(resource, meta))
@@ -99,13 +104,16 @@ def default_propagation(resource: str, meta: Object) -> str:
 
 
 def may_go(meta: Object) -> bool:
-    """Whether an object that is being deleted is kept by nothing that its metadata shows."""
-    going = "deletionTimestamp" in meta and not meta.get("finalizers")
-    return going and not meta.get("deletionGracePeriodSeconds")
+    """Returns whether an object is being deleted, and has neither finalizers nor a grace period left."""
+    is_unblocked = "deletionTimestamp" in meta and not meta.get("finalizers")
+    return is_unblocked and not meta.get("deletionGracePeriodSeconds")
 
 
 def grace_seconds(resource: str, obj: Object, asked: int | None) -> int:
-    """Returns the object's grace period: only pods on a node get any time; less than none counts as 1 s."""
+    """Returns an object's grace period.
+
+    Only unfinished pods on a node get one; a negative one counts as 1 s.
+    """
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     if resource != "pods" or not spec.get("nodeName") or status.get("phase") in ("Succeeded", "Failed"):
         return 0
@@ -119,9 +127,9 @@ def _set_propagation(meta: Object, propagation: str) -> None:
         error = FieldError.not_supported("propagationPolicy", propagation, options)
         raise Invalid.of("DeleteOptions", "meta.k8s.io", "", [error])
     finalizers = [name for name in meta.get("finalizers") or [] if name not in (FOREGROUND, ORPHAN)]
-    wanted = _FINALIZERS[propagation]
-    if wanted:
-        finalizers.append(wanted)
+    finalizer = _FINALIZERS[propagation]
+    if finalizer:
+        finalizers.append(finalizer)
     if finalizers:
         meta["finalizers"] = finalizers
     else:

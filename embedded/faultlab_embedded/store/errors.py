@@ -13,7 +13,7 @@ from typing import Any, ClassVar
 
 
 class ApiError(Exception):
-    """Base of the tree: an answer other than success, with its HTTP code, reason and message."""
+    """The base of all API errors: a failure response, with its HTTP code, reason and message."""
 
     code: ClassVar[int] = 500
     reason: ClassVar[str] = "InternalError"
@@ -24,7 +24,7 @@ class ApiError(Exception):
         self.details = details
 
     def status(self) -> dict[str, Any]:
-        """The `v1.Status` object that goes on the wire."""
+        """Returns the error as a `v1.Status` object."""
         body: dict[str, Any] = {
             "kind": "Status",
             "apiVersion": "v1",
@@ -58,7 +58,7 @@ class BadRequest(ApiError):
 
 
 class Undecodable(BadRequest):
-    """An object that cannot be read as one of its kind (400); `why` in the words of Go's decoder."""
+    """An object that cannot be decoded as its kind (400). `why` is the message of Go's decoder."""
 
     def __init__(self, sent: str, version: str, kind: str, why: str) -> None:
         super().__init__(f'{sent} in version "{version}" cannot be handled as a {kind}: {why}')
@@ -76,14 +76,14 @@ class Unauthorized(ApiError):
 
 
 class Forbidden(ApiError):
-    """Understood and refused, as a create in a namespace that is going away (403)."""
+    """The request is valid but refused, such as a create in a terminating namespace (403)."""
 
     code = 403
     reason = "Forbidden"
 
     @classmethod
     def of(cls, resource: str, name: str, why: str, causes: Sequence[dict[str, Any]] = ()) -> Forbidden:
-        """`configmaps "x" is forbidden: ...`."""
+        """Builds the error `configmaps "x" is forbidden: ...`."""
         details = _details(resource, name)
         if causes:
             details["causes"] = list(causes)
@@ -98,7 +98,7 @@ class NotFound(ApiError):
 
     @classmethod
     def of(cls, resource: str, name: str) -> NotFound:
-        """`pods "x" not found`; `resource` is `plural[.group]`."""
+        """Builds the error `pods "x" not found`. `resource` is `plural[.group]`."""
         return cls(f'{resource} "{name}" not found', details=_details(resource, name))
 
     @classmethod
@@ -115,7 +115,7 @@ class NotServed(NotFound):
 
 
 class MethodNotAllowed(ApiError):
-    """The resource exists and does not do this (405)."""
+    """The resource exists, but does not support this method (405)."""
 
     code = 405
     reason = "MethodNotAllowed"
@@ -140,7 +140,10 @@ class AlreadyExists(ApiError):
 
     @classmethod
     def of(cls, resource: str, name: str, *, going: bool = False) -> AlreadyExists:
-        """`going`: what is there is being deleted."""
+        """Builds the error for a taken name.
+
+        `terminating` means that the existing object is being deleted.
+        """
         head = "object is being deleted: " if going else ""
         return cls(f'{head}{resource} "{name}" already exists', details=_details(resource, name))
 
@@ -169,7 +172,7 @@ class ApplyConflict(ApiError):
 
 
 class Expired(ApiError):
-    """A resourceVersion or continue token older than what is remembered: list again (410)."""
+    """A resourceVersion or continue token that is too old; the client must list again (410)."""
 
     code = 410
     reason = "Expired"
@@ -183,7 +186,7 @@ class UnsupportedMediaType(ApiError):
 
 
 class TooManyRequests(ApiError):
-    """Refused for now, as an eviction that a disruption budget forbids (429)."""
+    """The request is refused for now, such as an eviction that a disruption budget forbids (429)."""
 
     code = 429
     reason = "TooManyRequests"
@@ -197,7 +200,7 @@ class ServiceUnavailable(ApiError):
 
 
 class GatewayTimeout(ApiError):
-    """A resourceVersion from the future: this server never was that far (504)."""
+    """A resourceVersion that is newer than any this server has issued (504)."""
 
     code = 504
     reason = "Timeout"
@@ -211,10 +214,10 @@ class GatewayTimeout(ApiError):
 
 @dataclass(frozen=True, slots=True)
 class FieldError:
-    """One thing wrong with one field.
+    """One validation error of one field.
 
-    `reason` is the cause's reason in Kubernetes' words (FieldValueRequired, ...); `text` reads as
-    `Required value: ...` and is shown after the field's path.
+    `reason` is Kubernetes' cause type (FieldValueRequired, ...). `text` reads like `Required value: ...` and
+    is shown after the field's path.
     """
 
     reason: str
@@ -266,16 +269,16 @@ class FieldError:
 
 
 class Invalid(ApiError):
-    """The object is well formed and says something that may not be (422)."""
+    """The object is well formed, but fails validation (422)."""
 
     code = 422
     reason = "Invalid"
 
     @classmethod
     def of(cls, kind: str, group: str, name: str, errors: Sequence[FieldError]) -> Invalid:
-        """`StatefulSet.apps "x" is invalid: spec.replicas: ...` with one cause for each error."""
-        shown = list(dict.fromkeys(str(error) for error in errors))
-        joined = shown[0] if len(shown) == 1 else f"[{', '.join(shown)}]"
+        """Builds the error `StatefulSet.apps "x" is invalid: spec.replicas: ...`, with a cause per error."""
+        messages = list(dict.fromkeys(str(error) for error in errors))
+        joined = messages[0] if len(messages) == 1 else f"[{', '.join(messages)}]"
         qualified = f"{kind}.{group}" if group else kind
         details: dict[str, Any] = {"name": name} if name else {}
         if group:
@@ -288,7 +291,7 @@ class Invalid(ApiError):
 
 
 class PatchFailed(ApiError):
-    """A patch that does not fit the object, or makes it one that cannot be read (422)."""
+    """A patch that does not apply to the object, or whose result cannot be decoded (422)."""
 
     code = 422
     reason = "Invalid"
@@ -298,7 +301,7 @@ class PatchFailed(ApiError):
 
     @classmethod
     def making(cls, obj: dict[str, Any], why: str) -> PatchFailed:
-        """`why` the object that the patch makes cannot be read."""
+        """Builds the error for a patch whose result `obj` cannot be decoded, for the reason `why`."""
         error = FieldError("FieldValueInvalid", "patch", f"Invalid value: {_show(_show(obj))}: {why}")
         failed = cls()
         failed.message = f' "" is invalid: {error}'
@@ -316,8 +319,8 @@ def _with(head: str, detail: str) -> str:
 
 
 def _show(value: Any) -> str:
-    shown = json.dumps(value, separators=(",", ":"), ensure_ascii=False)
-    if isinstance(value, dict | list):  # Go escapes what HTML would read, of all but plain texts
+    text = json.dumps(value, separators=(",", ":"), ensure_ascii=False)
+    if isinstance(value, dict | list):  # Go escapes HTML characters in everything but plain strings
         for char in "<>&":
-            shown = shown.replace(char, f"\\u{ord(char):04x}")
-    return shown
+            text = text.replace(char, f"\\u{ord(char):04x}")
+    return text

@@ -1,6 +1,6 @@
-"""The grammar of label selectors (`a=b,c!=d,e in (f,g),!h,i>3`), read as Kubernetes reads them.
+"""Parses label selectors (`a=b,c!=d,e in (f,g),!h,i>3`) as Kubernetes does.
 
-Wording of errors included: kubectl shows it. Source: apimachinery's `labels/selector.go`.
+The error messages match too, since kubectl shows them. Source: apimachinery's `labels/selector.go`.
 """
 
 from __future__ import annotations
@@ -36,14 +36,14 @@ class Requirement:
 
 
 def parse_requirements(selector: str) -> list[Requirement]:
-    """The terms of a selector; BadRequest with the place that cannot be read."""
+    """Parses a label selector into its requirements. Raises BadRequest, naming the unexpected token."""
     return list(_Parser(selector).requirements())
 
 
 class _Parser:
     def __init__(self, selector: str) -> None:
-        # The pattern takes any text apart; the end is an empty token.
-        self._tokens = [found.group(1) for found in _TOKEN.finditer(selector)]
+        # The pattern tokenizes any text, and ends with an empty token.
+        self._tokens = [match.group(1) for match in _TOKEN.finditer(selector)]
         self._position = 0
 
     def requirements(self) -> Iterator[Requirement]:
@@ -105,7 +105,7 @@ class _Parser:
         return value
 
     def _values(self) -> tuple[str, ...]:
-        """Parses a parenthesized list: `(a,b)`, `()`; a missing one between commas is the empty value."""
+        """Parses a parenthesized list: `(a,b)` or `()`. A gap between commas is the empty value."""
         if (token := self._take()) != "(":
             raise _Unreadable(f"found '{token}' expected: '('")
         if not (_is_identifier(self._ahead()) or self._ahead() in (",", ")")):
@@ -119,7 +119,7 @@ class _Parser:
 
 
 class _Unreadable(Exception):
-    """Inside one requirement."""
+    """A syntax error inside one requirement."""
 
 
 def _is_identifier(token: str) -> bool:

@@ -37,15 +37,17 @@ class Record:
     raw: bytes
 
     def decode(self) -> dict[str, Any]:
-        """A fresh copy that the caller may change."""
+        """Returns a fresh copy of the object, which the caller may change."""
         value: dict[str, Any] = msgspec.json.decode(self.raw)
         return value
 
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """One write: `record` is the version after it (of a deletion: the last state), `before` the one it
-    replaced."""
+    """One write. `record` is the object after it (for a deletion, its last state).
+
+    `before` is the record that it replaced, if any.
+    """
 
     type: EventType
     version: int
@@ -54,8 +56,10 @@ class Change:
     at: float
 
     def last_seen(self) -> Record:
-        """The object as it was before the change, under the change's version: sent to a watcher whose filter
-        no longer matches."""
+        """Returns the object as it was before the change, but with the change's version.
+
+        This is sent to a watcher whose filter no longer matches the object.
+        """
         if self.before is None:
             return self.record
         obj = self.before.decode()
@@ -75,7 +79,7 @@ class Log:
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self.floor = floor
-        """Changes up to this version are not remembered."""
+        """Changes up to this version are no longer in the log."""
         self._changes: deque[Change] = deque()
         self._first = 0
         self._max_events = max_events
@@ -89,7 +93,7 @@ class Log:
         return self._first + len(self._changes)
 
     def append(self, kind: EventType, record: Record, before: Record | None) -> None:
-        """Remember a change and wake everybody who follows."""
+        """Appends a change, drops those beyond the bounds, and wakes all watchers."""
         now = self._clock()
         self._changes.append(Change(kind, record.version, record, before, now))
         while len(self._changes) > self._max_events or self._changes[0].at < now - self._max_age_s:
@@ -99,8 +103,7 @@ class Log:
             waiter.set()
 
     def position_after(self, version: int) -> int:
-        """Returns the position at which a reader resumes after `version`. Raises Expired when that is
-        forgotten."""
+        """Returns the position at which a reader resumes after `version`. Raises Expired if it is too old."""
         if version < self.floor:
             raise Expired(f"too old resource version: {version} ({self.floor})")
         position = self.end
@@ -111,7 +114,7 @@ class Log:
         return position
 
     def read(self, position: int, limit: int) -> list[Change]:
-        """Up to `limit` changes from a position on. Raises Expired when the position was dropped."""
+        """Returns up to `limit` changes from `position` on. Raises Expired if that position was dropped."""
         start = position - self._first
         if start < 0:
             raise Expired("the watch fell behind the changes that are remembered: list again")
@@ -119,7 +122,7 @@ class Log:
         return [self._changes[index] for index in range(start, stop)]
 
     def subscribe(self) -> asyncio.Event:
-        """An event that is set at every change until `unsubscribe`."""
+        """Returns an event that is set at every change, until `unsubscribe`."""
         waiter = asyncio.Event()
         self._waiting.add(waiter)
         return waiter

@@ -15,7 +15,7 @@ _WITHOUT_DOMAIN = (*_COLLECTORS, "kubernetes")
 
 
 def check_metadata(kind: Resource, meta: Object, old: Object | None) -> list[FieldError]:
-    """Everything wrong with an object's metadata; `old` is the metadata it replaces."""
+    """Returns the validation errors of an object's metadata. `old` is the metadata that it replaces."""
     errors: list[FieldError] = []
     if not meta.get("name"):
         errors.append(FieldError.required("metadata.name", "name or generateName is required"))
@@ -28,32 +28,34 @@ def check_metadata(kind: Resource, meta: Object, old: Object | None) -> list[Fie
     if old is not None and "deletionTimestamp" in old:
         added = [name for name in meta.get("finalizers") or [] if name not in (old.get("finalizers") or [])]
         if added:
-            shown = "[]string{" + ", ".join(f'"{name}"' for name in added) + "}"
+            go_value = "[]string{" + ", ".join(f'"{name}"' for name in added) + "}"
             detail = (
-                f"no new finalizers can be added if the object is being deleted, found new finalizers {shown}"
+                "no new finalizers can be added if the object is being deleted, "
+                f"found new finalizers {go_value}"
             )
-            # Kubernetes asks twice what an update may change, as of any kind and as of this one.
+            # Kubernetes reports this twice: once from the generic update validation, and once from the
+            # kind's.
             errors += [FieldError.forbidden(FINALIZERS, detail)] * 2
     return errors
 
 
 def without_twins(meta: Object) -> list[str]:
-    """Drop owner references that are duplicated, in place; returns warnings for the client."""
+    """Drops duplicate owner references, in place. Returns warnings for the client."""
     owners = meta.get("ownerReferences") or []
     kept: list[Object] = []
-    twins: list[str] = []
+    duplicate_uids: list[str] = []
     for owner in owners:
         if owner in kept:
-            twins.append(str(owner.get("uid", "")))
+            duplicate_uids.append(str(owner.get("uid", "")))
         else:
             kept.append(owner)
-    if not twins:
+    if not duplicate_uids:
         return []
     meta["ownerReferences"] = kept
     return [
         ".metadata.ownerReferences contains duplicate entries; API server dedups owner references in 1.20+, "
         "and may reject such requests as early as 1.24; please fix your requests; duplicate UID(s) observed: "
-        + ", ".join(dict.fromkeys(twins))
+        + ", ".join(dict.fromkeys(duplicate_uids))
     ]
 
 
@@ -68,7 +70,9 @@ def finalizer_advice(meta: Object) -> list[str]:
 
 
 def _check_finalizers(finalizers: list[str]) -> list[FieldError]:
-    errors = [error for name in finalizers for error in names.qualified(FINALIZERS, name)]
+    errors: list[FieldError] = []
+    for finalizer in finalizers:
+        errors += names.qualified(FINALIZERS, finalizer)
     if all(name in finalizers for name in _COLLECTORS):
         text = f"finalizer {' and '.join(_COLLECTORS)} cannot be both set"
         errors.append(FieldError.invalid(FINALIZERS, finalizers, text))
@@ -79,8 +83,8 @@ def _check_owners(owners: list[Object]) -> list[FieldError]:
     errors: list[FieldError] = []
     for owner in owners:
         version = str(owner.get("apiVersion", ""))
-        readable = version.count("/") < 2 and bool(version.rpartition("/")[2])
-        if not readable:
+        is_valid_version = version.count("/") < 2 and bool(version.rpartition("/")[2])
+        if not is_valid_version:
             errors.append(FieldError.invalid(f"{OWNERS}.apiVersion", version, "version must not be empty"))
         missing = [field for field in ("kind", "name", "uid") if not owner.get(field)]
         errors += [FieldError.invalid(f"{OWNERS}.{field}", "", "must not be empty") for field in missing]
@@ -98,5 +102,5 @@ def _check_owners(owners: list[Object]) -> list[FieldError]:
 
 
 def _shown(owner: Object) -> Object:
-    """An owner reference in the order in which Go writes it."""
+    """Returns an owner reference with its fields in the order in which Go writes them."""
     return {field: owner[field] for field in _OWNER_FIELDS if field in owner}

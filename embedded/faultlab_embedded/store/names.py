@@ -1,4 +1,4 @@
-"""Names, labels and annotations: what may be written in them (RFC 1123 and Kubernetes' own rules)."""
+"""Validates names, labels and annotations (RFC 1123 and Kubernetes' own rules)."""
 
 from __future__ import annotations
 
@@ -56,34 +56,34 @@ _LABEL_VALUE_TEXT = (
 
 
 def subdomain(field: str, value: str) -> list[FieldError]:
-    """Errors of a DNS subdomain (most objects' names), at most 253 characters."""
+    """Validates a DNS subdomain (most objects' names) of at most 253 characters."""
     return _matches(field, value, _SUBDOMAIN, 253, _SUBDOMAIN_TEXT)
 
 
 def label(field: str, value: str) -> list[FieldError]:
-    """Errors of a DNS label (namespaces, containers, volumes, pods' hostnames), at most 63 characters."""
+    """Validates a DNS label (namespaces, containers, volumes, hostnames) of at most 63 characters."""
     text = "must not contain dots" if _SUBDOMAIN.fullmatch(value) else _LABEL_TEXT
     return _matches(field, value, _LABEL, 63, text)
 
 
 def service_name(field: str, value: str) -> list[FieldError]:
-    """Errors of a Service's name: a DNS label that starts with a letter."""
+    """Validates a Service's name: a DNS label that starts with a letter."""
     return _matches(field, value, _SERVICE, 63, _SERVICE_TEXT)
 
 
 def path_segment(field: str, value: str) -> list[FieldError]:
-    """Errors of a name that only has to fit in a URL's path (RBAC objects)."""
+    """Validates a name that only has to be usable in a URL's path (RBAC objects)."""
     if value in (".", ".."):
         return [FieldError.invalid(field, value, f"may not be '{value}'")]
     return [FieldError.invalid(field, value, f"may not contain '{char}'") for char in "/%" if char in value]
 
 
 def qualified(field: str, value: str) -> list[FieldError]:
-    """Errors of a label's or annotation's key: `[prefix/]name`."""
+    """Validates a qualified name, `[prefix/]name`, such as the key of a label or annotation."""
     if value.count("/") > 1:
         return [FieldError.invalid(field, value, _KEY_TEXT)]
     prefix, slash, name = value.rpartition("/")
-    errors = []
+    errors: list[FieldError] = []
     if slash:
         errors = [
             FieldError.invalid(
@@ -101,7 +101,7 @@ def qualified(field: str, value: str) -> list[FieldError]:
 
 
 def label_errors(field: str, values: Mapping[str, Any] | None) -> list[FieldError]:
-    """Errors of a map of labels, keys and values."""
+    """Validates the keys and values of a map of labels."""
     errors: list[FieldError] = []
     for key, value in (values or {}).items():
         errors += qualified(field, key)
@@ -113,12 +113,12 @@ def label_errors(field: str, values: Mapping[str, Any] | None) -> list[FieldErro
 
 
 def label_value(field: str, value: str) -> list[FieldError]:
-    """Errors of a label's value, at most 63 characters."""
+    """Validates a label's value, of at most 63 characters."""
     return _matches(field, value, _LABEL_VALUE, 63, _LABEL_VALUE_TEXT)
 
 
 def annotation_errors(field: str, values: Mapping[str, Any] | None) -> list[FieldError]:
-    """Errors of a map of annotations: keys as labels', values any text, 256 KiB in all."""
+    """Validates a map of annotations: qualified keys, string values, and 256 KiB in total."""
     errors: list[FieldError] = []
     size = 0
     for key, value in (values or {}).items():
@@ -133,12 +133,12 @@ def annotation_errors(field: str, values: Mapping[str, Any] | None) -> list[Fiel
 
 
 def generate(base: str) -> str:
-    """A name from `generateName`: the base and five random letters, none of them a vowel."""
+    """Returns a name for `generateName`: the base plus five random characters, none of them a vowel."""
     return base[:MAX_GENERATED_BASE] + "".join(random.choices(_SUFFIX_LETTERS, k=5))
 
 
 def _matches(field: str, value: str, pattern: re.Pattern[str], limit: int, text: str) -> list[FieldError]:
-    errors = []
+    errors: list[FieldError] = []
     if len(value) > limit:
         errors.append(FieldError.invalid(field, value, f"must be no more than {limit} characters"))
     if not pattern.fullmatch(value):

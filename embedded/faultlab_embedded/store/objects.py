@@ -36,12 +36,12 @@ KEPT_BY_SERVER = (
 
 
 def now_rfc3339(plus_seconds: int = 0) -> str:
-    """The time of metadata: UTC, whole seconds."""
+    """Returns the current time plus `plus_seconds`, as metadata writes it: UTC, whole seconds."""
     return (datetime.now(UTC) + timedelta(seconds=plus_seconds)).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def copy(obj: Object) -> Object:
-    """A deep copy through JSON. Raises BadRequest for what JSON cannot hold."""
+    """Returns a deep copy made through JSON. Raises BadRequest for values that JSON cannot represent."""
     try:
         copied: Object = msgspec.json.decode(msgspec.json.encode(obj))
     except (TypeError, msgspec.MsgspecError) as error:
@@ -50,7 +50,7 @@ def copy(obj: Object) -> Object:
 
 
 def metadata(obj: Object) -> Object:
-    """An object's metadata, made where missing; BadRequest where it is no object."""
+    """Returns an object's metadata, adding it if missing. Raises BadRequest if it is not an object."""
     meta = obj.setdefault("metadata", {})
     if not isinstance(meta, dict):
         kind, version = str(obj.get("kind", "")), str(obj.get("apiVersion", "")).rpartition("/")[2]
@@ -60,9 +60,9 @@ def metadata(obj: Object) -> Object:
 
 
 def identify(kind: Resource, obj: Object) -> Object:
-    """Fill in apiVersion, kind and namespace where left out, refuse others than the resource's.
+    """Fills in a missing apiVersion, kind and namespace, and returns the metadata.
 
-    Returns the metadata.
+    Raises an API error if the apiVersion or kind is not the resource's.
     """
     if not obj.get("apiVersion"):
         obj["apiVersion"] = kind.api_version()
@@ -78,10 +78,10 @@ def identify(kind: Resource, obj: Object) -> Object:
 
 
 def check_type(kind: Resource, obj: Object, expected: Sequence[str]) -> None:
-    """Refuse another apiVersion than those that are expected, or another kind, in kube-apiserver's words."""
-    sent_version, sent = str(obj["apiVersion"]), str(obj["kind"])
+    """Raises kube-apiserver's error if the apiVersion is not one of `expected`, or the kind is wrong."""
+    sent_version, sent_kind = str(obj["apiVersion"]), str(obj["kind"])
     version = sent_version.rpartition("/")[2]
-    if sent_version in expected and sent == kind.kind:
+    if sent_version in expected and sent_kind == kind.kind:
         return
     if kind.custom and sent_version not in expected:
         raise BadRequest(
@@ -91,22 +91,23 @@ def check_type(kind: Resource, obj: Object, expected: Sequence[str]) -> None:
     if kind.custom:
         meta = obj.get("metadata")
         name = str(meta.get("name", "")) if isinstance(meta, dict) else ""
-        raise Invalid.of(sent, kind.group, name, [FieldError.invalid("kind", sent, f"must be {kind.kind}")])
+        raise Invalid.of(
+            sent_kind, kind.group, name, [FieldError.invalid("kind", sent_kind, f"must be {kind.kind}")]
+        )
     if sent_version not in expected:
         why = (
-            f'no kind "{sent}" is registered for version "{sent_version}" in scheme '
+            f'no kind "{sent_kind}" is registered for version "{sent_version}" in scheme '
             '"pkg/runtime/scheme.go:110"'
         )
     else:
         package = kind.group.partition(".")[0]
-        why = (
-            f"converting ({package}{version}.{sent}) to ({package or 'core'}.{kind.kind}): unknown conversion"
-        )
-    raise Undecodable(sent, version, kind.kind, why)
+        target_type = f"{package or 'core'}.{kind.kind}"
+        why = f"converting ({package}{version}.{sent_kind}) to ({target_type}): unknown conversion"
+    raise Undecodable(sent_kind, version, kind.kind, why)
 
 
 def stamp(kind: Resource, meta: Object) -> None:
-    """Give a new object's metadata what only the server sets."""
+    """Sets the server-managed metadata of a new object: generated name, uid, creation time and generation."""
     if meta.get("resourceVersion"):
         raise Unclassified("resourceVersion should not be set on objects to be created")
     if not meta.get("name") and meta.get("generateName"):
@@ -120,7 +121,7 @@ def stamp(kind: Resource, meta: Object) -> None:
 
 
 def keep(meta: Object, old: Object) -> None:
-    """Undo what an update may not change in metadata."""
+    """Restores the server-managed metadata from `old`, since an update may not change it."""
     for field in KEPT_BY_SERVER:
         if field in old:
             meta[field] = old[field]
@@ -132,7 +133,7 @@ def keep(meta: Object, old: Object) -> None:
 def check_identity(
     kind: Resource, meta: Object, old: Record, subresource: str | None, *, patching: bool
 ) -> None:
-    """Refuse a write that is meant for another version of the object, or for another object of its name.
+    """Raises an API error if a write is meant for another version, or another object of the same name.
 
     A status patch of a custom resource ignores all metadata but the version. Kubernetes restores the rest
     before validating, so a different uid is accepted and has no effect.
@@ -155,14 +156,14 @@ def check_identity(
         error = FieldError.invalid("metadata.uid", uid, "field is immutable")
         raise Invalid.of(kind.kind, kind.group, old.name, [error, error])
     why = f"Precondition failed: UID in precondition: {uid}, UID in object meta: {old.uid}"
-    parts = ["/registry", kind.group if kind.custom else "", kind.plural, old.namespace, old.name]
-    place = f"Key: {'/'.join(filter(None, parts))}, ResourceVersion: 0"
+    key_segments = ["/registry", kind.group if kind.custom else "", kind.plural, old.namespace, old.name]
+    location = f"Key: {'/'.join(filter(None, key_segments))}, ResourceVersion: 0"
     head = "StorageError: invalid object, Code: 4"
-    raise Conflict.of(kind.key, old.name, f"{head}, {place}, AdditionalErrorMsg: {why}")
+    raise Conflict.of(kind.key, old.name, f"{head}, {location}, AdditionalErrorMsg: {why}")
 
 
 def leave_out_empty(meta: Object) -> None:
-    """Take away what metadata does not say, in place: an empty map of labels is none."""
+    """Removes empty labels, annotations, finalizers and ownerReferences from metadata, in place."""
     for field in _LEFT_OUT_WHERE_EMPTY:
         if field in meta and not meta[field]:
             del meta[field]
@@ -171,22 +172,28 @@ def leave_out_empty(meta: Object) -> None:
 def decode(
     kind: Resource, obj: Object, *, strict: bool, warnings: list[str] | None, twice: Sequence[str] = ()
 ) -> None:
-    """Bring an object into its kind's shape, in place; unknown fields are refused, reported or dropped in
-    silence, and so are those that were given `twice`."""
+    """Decodes an object by its kind's schema, in place, dropping unknown fields.
+
+    Unknown fields and `duplicate_fields` raise Undecodable if `strict`. Otherwise they are added to
+    `warnings`, unless that is None.
+    """
     version = obj["apiVersion"].rpartition("/")[2]
     unknown = kind.strategy(version).decode(obj)
-    odd = [*(f'duplicate field "{path}"' for path in twice), *(f'unknown field "{path}"' for path in unknown)]
-    if odd and strict:
-        raise Undecodable(kind.kind, version, kind.kind, f"strict decoding error: {', '.join(odd)}")
+    problems = [
+        *(f'duplicate field "{path}"' for path in twice),
+        *(f'unknown field "{path}"' for path in unknown),
+    ]
+    if problems and strict:
+        raise Undecodable(kind.kind, version, kind.kind, f"strict decoding error: {', '.join(problems)}")
     warning_texts = without_twins(obj["metadata"])
     if kind.custom:
         warning_texts += finalizer_advice(obj["metadata"])
     if warnings is not None:
-        warnings.extend([*odd, *warning_texts])
+        warnings.extend([*problems, *warning_texts])
 
 
 def check(kind: Resource, obj: Object, before: Object | None, subresource: str | None) -> None:
-    """Raise Invalid with everything that is wrong with an object; `before` is what it replaces."""
+    """Raises Invalid with all validation errors of an object. `before` is the object that it replaces."""
     errors = check_metadata(kind, obj["metadata"], before["metadata"] if before else None)
     version = obj["apiVersion"].rpartition("/")[2]
     errors += kind.strategy(version).validate(obj, before, subresource)
@@ -195,20 +202,23 @@ def check(kind: Resource, obj: Object, before: Object | None, subresource: str |
 
 
 def only(obj: Object, before: Object, subresource: str | None, *, has_status: bool) -> Object:
-    """`obj` where only what the subresource is about differs from `before`."""
+    """Returns the object to store, keeping only the changes that the subresource may make.
+
+    A status write changes only the status, and a write to the main resource everything but the status.
+    """
     if subresource == "status":
-        kept = {
+        result = {
             **before,
             "metadata": {**before["metadata"], "managedFields": obj["metadata"].get("managedFields")},
         }
         source: Object = obj
     elif subresource is None and has_status:
-        kept, source = obj, before
+        result, source = obj, before
     else:
         return obj
-    kept.pop("status", None)
+    result.pop("status", None)
     if "status" in source:
-        kept["status"] = source["status"]
-    if kept["metadata"].get("managedFields", ...) is None:
-        del kept["metadata"]["managedFields"]
-    return kept
+        result["status"] = source["status"]
+    if result["metadata"].get("managedFields", ...) is None:
+        del result["metadata"]["managedFields"]
+    return result

@@ -16,10 +16,10 @@ SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 
 
 def open_registry(path: Path | None, subnet: str = SUBNETS[0]) -> Registry:
-    """The registry kept in the file at `path` (made where missing), or one in memory; with the system
-    namespaces. Services get their addresses from the pods' `subnet`.
+    """Opens the registry in the file at `path`, creating it if missing, or in memory if `path` is None.
 
-    Raises InternalError for a file that cannot be used.
+    The system namespaces are created too. Services get their addresses from the pods' `subnet`. Raises
+    InternalError for an unusable file.
     """
     registry = Registry(builtin_catalog(), Database(path))
     services = registry.catalog.get("services").strategy()
@@ -32,5 +32,5 @@ def open_registry(path: Path | None, subnet: str = SUBNETS[0]) -> Registry:
 
 
 def _allocate(registry: Registry, subnet: str, service: Object) -> str | None:
-    taken = {each["spec"].get("clusterIP") for each in registry.list("services")}
+    taken = {other["spec"].get("clusterIP") for other in registry.list("services")}
     return free_address(subnet, key_of(service), taken)

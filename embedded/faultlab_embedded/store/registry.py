@@ -1,9 +1,9 @@
-"""The one place where objects live: the API server and the controllers read and write here and nowhere else.
+"""The object store. The API server and the controllers read and write objects only through it.
 
-Synchronous and for one event loop's thread. A write is checked, given its metadata, stored under the next
-resourceVersion and put into the log that watchers follow, or it raises an `ApiError` and nothing has
-happened. Resources are named `plural[.group]` (`pods`, `statefulsets.apps`); objects are plain dicts as on
-the wire, and each one handed out is the caller's own copy.
+It is synchronous, and meant for one event loop's thread. A write is validated, given its metadata, stored
+under the next resourceVersion and appended to the log that watchers follow; or it raises an `ApiError` and
+changes nothing. Resources are named `plural[.group]` (`pods`, `statefulsets.apps`). Objects are plain dicts
+as on the wire, and each one that is returned is the caller's own copy.
 """
 
 from __future__ import annotations
@@ -58,16 +58,18 @@ NAMESPACES = "namespaces"
 EVENTS = "events"
 EVERYTHING = "*"
 MAX_KEPT_EVENTS = 5_000
-"""Event objects; one more drops the oldest (Kubernetes drops them by age, after an hour)."""
+"""The limit on Event objects; the oldest is dropped beyond it. Kubernetes drops them after an hour."""
 
 
 @dataclass(frozen=True, slots=True)
 class Write:
     """The options of a write.
 
-    `manager`: who writes, for managedFields. `dry_run`: check and answer, store nothing. `strict`: unknown
-    fields are an error. `warnings`: collects warnings for the client. `twice`: fields that the body gave more
-    than once.
+    - `manager`: the field manager, for managedFields.
+    - `dry_run`: validate and respond, but store nothing.
+    - `strict`: unknown fields are an error.
+    - `warnings`: collects warnings for the client, unless it is None.
+    - `duplicate_fields`: the paths of fields that the body gave more than once.
     """
 
     manager: str = "embedded"
@@ -82,7 +84,7 @@ BACKGROUND = DeleteOptions(propagation="Background")
 
 
 class Registry:
-    """Objects of all resources; see the module's docstring for the rules."""
+    """Stores the objects of all resources; see the module's docstring for the rules."""
 
     def __init__(self, catalog: Catalog, database: Database) -> None:
         self.catalog = catalog
@@ -93,38 +95,38 @@ class Registry:
             self._records.setdefault(record.resource, {})[record.namespace, record.name] = record
         for record in self._records.get(CRDS, {}).values():
             catalog.add(custom_resource(record.decode()))
-        # Nothing before this moment is remembered: watches from an earlier version must restart.
+        # The change logs start empty, so watches from an earlier version must restart.
         self._floor = self._version
         self._logs: dict[str, Log] = {}
         self._everything = Log(self._floor)
 
     def close(self) -> None:
-        """Everything is on disk after this; the registry is not used again."""
+        """Flushes everything to disk. The registry must not be used afterwards."""
         self._database.close()
 
     # Reading
 
     @property
     def version(self) -> int:
-        """The resourceVersion of the newest write to anything."""
+        """The resourceVersion of the latest write to any object."""
         return self._version
 
     def get(self, resource: str, namespace: str | None, name: str) -> Object:
-        """One object; NotFound."""
+        """Returns a copy of an object. Raises NotFound."""
         return self.record(resource, namespace, name).decode()
 
     def record(self, resource: str, namespace: str | None, name: str) -> Record:
-        """One object as it is stored; NotFound."""
+        """Returns an object's stored record. Raises NotFound."""
         found = self.find(resource, namespace, name)
         if found is None:
             raise NotFound.of(resource, name)
         return found
 
     def find(self, resource: str, namespace: str | None, name: str) -> Record | None:
-        """One object as it is stored, or None."""
+        """Returns an object's stored record, or None."""
         kind = self.catalog.get(resource)
-        place = ((namespace or "default") if kind.namespaced else "", name)
-        return self._records.get(resource, {}).get(place)
+        key = ((namespace or "default") if kind.namespaced else "", name)
+        return self._records.get(resource, {}).get(key)
 
     def list(
         self,
@@ -133,21 +135,27 @@ class Registry:
         labels: str | None = None,
         fields: str | None = None,
     ) -> list[Object]:
-        """Objects in the order of namespace and name; all namespaces where none is given."""
+        """Returns the matching objects, sorted by namespace and name.
+
+        Without `namespace`, from all namespaces.
+        """
         selection = Selection.parse(namespace, labels, fields)
         return [record.decode() for record in self.records(resource, selection)]
 
     def records(self, resource: str, selection: Selection) -> Iterator[Record]:
         """Yields the selected objects as stored records."""
         self.catalog.get(resource)
-        held = self._records.get(resource, {})
-        return (record for place in sorted(held) if selection.matches(record := held[place]))
+        stored = self._records.get(resource, {})
+        return (record for key in sorted(stored) if selection.matches(record := stored[key]))
 
     # Writing
 
     def create(self, resource: str, obj: Object, write: Write = PLAIN) -> Object:
-        """Store a new object. Raises AlreadyExists, Invalid, BadRequest, NotFound or Forbidden (its
-        namespace)."""
+        """Stores and returns a new object.
+
+        Raises AlreadyExists, Invalid or BadRequest; NotFound or Forbidden if its namespace is missing or
+        terminating.
+        """
         kind = self.catalog.get(resource)
         obj = copy(obj)
         meta = identify(kind, obj)
@@ -158,10 +166,10 @@ class Registry:
     def update(
         self, resource: str, obj: Object, subresource: str | None = None, write: Write = PLAIN
     ) -> Object:
-        """Replace an object, or only its status.
+        """Replaces an object, or only its status.
 
-        A resourceVersion or uid in it must be the current one (Conflict otherwise); without one the last
-        write wins. A write that changes nothing leaves the resourceVersion as it is.
+        A resourceVersion or uid in the object must be the current one, or Conflict is raised. Without them,
+        the last write wins. A write that changes nothing keeps the resourceVersion.
         """
         kind = self.catalog.get(resource)
         obj = copy(obj)
@@ -178,7 +186,7 @@ class Registry:
         subresource: str | None = None,
         write: Write = PLAIN,
     ) -> Object:
-        """Merge-patch (RFC 7386) an object, or only its status."""
+        """Applies a merge patch (RFC 7386) to an object, or only to its status."""
         return self.modify(resource, namespace, name, lambda obj: merge(obj, patch), subresource, write)
 
     def modify(
@@ -190,7 +198,7 @@ class Registry:
         subresource: str | None = None,
         write: Write = PLAIN,
     ) -> Object:
-        """Read, change and store an object in one step that nothing comes between."""
+        """Atomically reads an object, passes it to `change`, and stores the result."""
         kind = self.catalog.get(resource)
         old = self.record(resource, namespace, name)
         obj = copy(change(old.decode()))
@@ -212,7 +220,7 @@ class Registry:
         return self._replace(kind, obj, old, subresource, write, patching=True)
 
     def apply(self, obj: Object, manager: str = "embedded") -> Object:
-        """Create or server-side apply one object, with force."""
+        """Creates or updates one object by server-side apply, with force."""
         kind = self.catalog.of_kind(obj.get("apiVersion", ""), obj.get("kind", ""))
         return self.apply_fields(kind.key, obj, Write(manager=manager), force=True)
 
@@ -225,7 +233,10 @@ class Registry:
         *,
         force: bool = False,
     ) -> Object:
-        """Server-side apply; see `store.apply` for what is kept of field ownership. Raises ApplyConflict."""
+        """Performs a server-side apply; see `store.patches.apply` for field ownership.
+
+        Raises ApplyConflict.
+        """
         kind = self.catalog.get(resource)
         obj = copy(obj)
         meta = identify(kind, obj)
@@ -252,19 +263,18 @@ class Registry:
         grace_seconds: int | None = None,
         propagation: str = "Background",
     ) -> Object | None:
-        """Delete an object, or mark it where something is still to be done (finalizers, a pod's grace
-        period).
+        """Deletes an object, or marks it for deletion if it has finalizers or a grace period.
 
-        Returns the object as it is while it goes, or None where it is gone at once. NotFound.
+        Returns the marked object, or None if it is already gone. Raises NotFound.
         """
         options = DeleteOptions(grace_seconds=grace_seconds, propagation=propagation)
-        left = self.remove(resource, namespace, name, options)
-        return None if left.gone else left.obj
+        removal = self.remove(resource, namespace, name, options)
+        return None if removal.gone else removal.obj
 
     def remove(
         self, resource: str, namespace: str | None, name: str, options: DeleteOptions, write: Write = PLAIN
     ) -> Removal:
-        """Delete with everything that DeleteOptions can say. Raises NotFound, Conflict (preconditions)."""
+        """Deletes an object with full DeleteOptions. Raises NotFound, or Conflict if a precondition fails."""
         kind = self.catalog.get(resource)
         old = self.record(resource, namespace, name)
         deletion.check_preconditions(kind, old, options)
@@ -295,10 +305,10 @@ class Registry:
         labels: str | None = None,
         fields: str | None = None,
     ) -> AsyncIterator[tuple[EventType, Object]]:
-        """Changes of a resource (`*`: of all) as (ADDED|MODIFIED|DELETED, object), in order and without end.
+        """Yields a resource's changes (`*` for all) as (ADDED|MODIFIED|DELETED, object), in order, for ever.
 
-        Without `since` the objects that exist come first, as ADDED. Raises Expired when `since` is forgotten
-        or the reader falls behind by more than the log holds: watch again without `since`.
+        Without `since`, the existing objects come first, as ADDED. Raises Expired if `since` is too old, or
+        if the reader falls further behind than the log reaches; watch again without `since` then.
         """
         selection = Selection.parse(namespace, labels, fields)
         current = self._existing(resource, selection) if since is None else []
@@ -313,8 +323,11 @@ class Registry:
             watcher.close()
 
     async def watch_forever(self, resource: str) -> AsyncIterator[tuple[EventType, Object]]:
-        """Like `watch`, but a reader that has fallen behind starts over: it gets what was deleted meanwhile
-        as DELETED, in the last state that it saw, and then all that exists as ADDED."""
+        """Yields changes like `watch`, but starts over instead of raising when the reader falls behind.
+
+        The reader then gets the objects deleted meanwhile as DELETED, in the last state that it saw, followed
+        by all existing objects as ADDED.
+        """
         everything = Selection.parse(None, None, None)
         seen: dict[str, Record] = {}
         while True:
@@ -339,11 +352,16 @@ class Registry:
 
     def _existing(self, resource: str, selection: Selection) -> Records:
         keys = list(self._records) if resource == EVERYTHING else [resource]
-        return [record for key in keys for record in self.records(key, selection)]
+        existing: Records = []
+        for key in keys:
+            existing += self.records(key, selection)
+        return existing
 
     def follow(self, resource: str, since: int, selection: Selection) -> Watcher:
-        """A watcher of changes after version `since`. Raises Expired where that is forgotten, GatewayTimeout
-        where it is still to come."""
+        """Returns a watcher of the changes after version `since`.
+
+        Raises Expired if that version is too old, and GatewayTimeout if it is in the future.
+        """
         if since > self._version:
             raise GatewayTimeout.ahead(since, self._version)
         return Watcher(self._log(resource), since, selection)
@@ -373,10 +391,10 @@ class Registry:
         strategy.prepare_create(obj)
         check(kind, obj, None, None)
         obj["apiVersion"] = kind.api_version()
-        taken = self._records.get(kind.key, {}).get((namespace, meta["name"]))
-        if taken is not None:
-            going = "deletionTimestamp" in taken.decode()["metadata"]
-            raise AlreadyExists.of(kind.key, meta["name"], going=going)
+        existing = self._records.get(kind.key, {}).get((namespace, meta["name"]))
+        if existing is not None:
+            is_terminating = "deletionTimestamp" in existing.decode()["metadata"]
+            raise AlreadyExists.of(kind.key, meta["name"], going=is_terminating)
         return obj if write.dry_run else self._store(kind, "ADDED", obj, None)
 
     def _replace(
@@ -390,7 +408,7 @@ class Registry:
         owned: bool = False,
         patching: bool = False,
     ) -> Object:
-        """Store `obj` over `old`. `owned`: its managedFields are already as they should be."""
+        """Stores `obj` over `old`. With `has_managed_fields`, its managedFields are already up to date."""
         before = old.decode()
         meta, old_meta = obj["metadata"], before["metadata"]
         check_identity(kind, meta, old, subresource, patching=patching)
@@ -428,10 +446,10 @@ class Registry:
         return obj
 
     def _forget_oldest_event(self, kind: Resource) -> None:
-        """Events are kept in a bounded number; the oldest makes room."""
-        held = self._records[EVENTS]
-        if len(held) > MAX_KEPT_EVENTS:
-            oldest = next(iter(held.values()))
+        """Drops the oldest Event if there are more than MAX_KEPT_EVENTS."""
+        events = self._records[EVENTS]
+        if len(events) > MAX_KEPT_EVENTS:
+            oldest = next(iter(events.values()))
             self._drop(kind, oldest.decode(), oldest)
 
     def _drop(self, kind: Resource, obj: Object, old: Record) -> None:
@@ -444,9 +462,9 @@ class Registry:
         self._finish_container(kind, old.namespace)
 
     def _next(self, kind: Resource, obj: Object) -> Record:
-        """A record of `obj` under the next version, which is also written into it."""
+        """Allocates the next resourceVersion, writes it into `obj`, and returns the object's record."""
         self._version += 1
-        # First what says what it is: lists of built-in kinds leave that out of their items.
+        # apiVersion and kind come first, so that lists of built-in kinds can cut them from their items.
         obj = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **obj}
         meta = obj["metadata"]
         meta["resourceVersion"] = str(self._version)
@@ -462,41 +480,43 @@ class Registry:
     # Checks
 
     def _check_container(self, kind: Resource, namespace: str, name: str) -> None:
-        """Refuse creation in a namespace or of a kind that is missing or going away."""
+        """Raises if the new object's namespace is missing or terminating, or its CRD is terminating."""
         if kind.custom:
             crd = self._records.get(CRDS, {}).get(("", kind.key))
             if crd is not None and "deletionTimestamp" in crd.decode()["metadata"]:
-                why = "create not allowed while custom resource definition is terminating"
+                reason = "create not allowed while custom resource definition is terminating"
                 details = {"name": name, "group": kind.group, "kind": kind.plural}
-                raise Forbidden(f'{kind.key} "{name}" is forbidden: {why}', details=details)
+                raise Forbidden(f'{kind.key} "{name}" is forbidden: {reason}', details=details)
         if not kind.namespaced:
             return
         found = self._records.get(NAMESPACES, {}).get(("", namespace))
         if found is None:
             raise NotFound.of(NAMESPACES, namespace)
         if "deletionTimestamp" in found.decode()["metadata"]:
-            why = f"unable to create new content in namespace {namespace} because it is being terminated"
+            reason = f"unable to create new content in namespace {namespace} because it is being terminated"
             cause = {
                 "reason": "NamespaceTerminating",
                 "message": f"namespace {namespace} is being terminated",
                 "field": "metadata.namespace",
             }
-            raise Forbidden.of(kind.key, name, why, [cause])
+            raise Forbidden.of(kind.key, name, reason, [cause])
 
-    # Namespaces and CRDs hold other objects, and go after them
+    # Namespaces and CRDs contain other objects, and are removed after them
 
     def _content(self, kind: Resource, obj: Object) -> Records:
-        """The objects in a namespace, or of a CRD's kind; empty for everything else."""
+        """Returns the objects in a namespace, or of a CRD's kind. Other objects contain none."""
         if kind.key == NAMESPACES:
             name = obj["metadata"]["name"]
-            held = [records.values() for records in self._records.values()]
-            return [record for records in held for record in records if record.namespace == name]
+            contents: Records = []
+            for records in self._records.values():
+                contents += [record for record in records.values() if record.namespace == name]
+            return contents
         if kind.key == CRDS:
             return list(self._records.get(obj["metadata"]["name"], {}).values())
         return []
 
     def _finish_container(self, kind: Resource, namespace: str) -> None:
-        """Let a namespace or CRD go that was only waiting for its last object."""
+        """Removes a terminating namespace or CRD that was only waiting for its last object."""
         waiting: list[Place] = []
         if kind.namespaced:
             waiting.append((NAMESPACES, namespace))
@@ -507,9 +527,9 @@ class Registry:
             if record is None:
                 continue
             obj = record.decode()
-            holder = self.catalog.get(resource)
-            if deletion.may_go(obj["metadata"]) and not self._content(holder, obj):
-                self._drop(holder, obj, record)
+            container_kind = self.catalog.get(resource)
+            if deletion.may_go(obj["metadata"]) and not self._content(container_kind, obj):
+                self._drop(container_kind, obj, record)
 
 
 __all__ = ["ApiError", "DeleteOptions", "Registry", "Removal", "Selection", "Watcher", "Write"]

@@ -14,13 +14,13 @@ FieldMatch = Callable[[str, str, Callable[[], Mapping[str, Any]]], bool]
 """A predicate on an object's namespace, its name and a function that loads the whole object."""
 
 _FALSE_BY_DEFAULT = frozenset(("spec.hostNetwork", "spec.unschedulable"))
-"""Selectable flags that are left out where they are false."""
+"""Selectable flags that objects omit when they are false."""
 
 
 def parse_labels(selector: str | None) -> LabelMatch | None:
-    """A predicate over labels for `a=b,c!=d,e in (f,g),h notin (i),j,!k,n>3`; None for the empty selector.
+    """Parses `a=b,c!=d,e in (f,g),h notin (i),j,!k,n>3` into a predicate over labels.
 
-    Raises BadRequest for what cannot be read.
+    Returns None for an empty selector. Raises BadRequest for a malformed one.
     """
     if selector is None or not selector.strip():
         return None
@@ -29,9 +29,9 @@ def parse_labels(selector: str | None) -> LabelMatch | None:
 
 
 def match_labels(selector: Mapping[str, Any] | None) -> LabelMatch:
-    """A predicate for a `LabelSelector` object (matchLabels, matchExpressions).
+    """Returns a predicate over labels for a `LabelSelector` object (matchLabels, matchExpressions).
 
-    None matches nothing, an empty one everything, as Kubernetes has it. Raises BadRequest for an unknown
+    As in Kubernetes, None matches nothing and an empty selector everything. Raises BadRequest for an unknown
     operator.
     """
     if selector is None:
@@ -45,43 +45,43 @@ def match_labels(selector: Mapping[str, Any] | None) -> LabelMatch:
 
 
 def parse_fields(selector: str | None) -> FieldMatch | None:
-    """A predicate for `metadata.name=x,status.phase!=Running`; None for the empty selector. BadRequest."""
+    """Parses `metadata.name=x,status.phase!=Running` into a predicate; None if empty. Raises BadRequest."""
     if selector is None or not selector.strip():
         return None
-    by_place: list[tuple[bool, bool, str]] = []
-    by_content: list[tuple[str, bool, str]] = []
+    key_terms: list[tuple[bool, bool, str]] = []
+    content_terms: list[tuple[str, bool, str]] = []
     for path, equal, value in field_terms(selector):
         if path in ("metadata.name", "metadata.namespace"):
-            by_place.append((path == "metadata.name", equal, value))
+            key_terms.append((path == "metadata.name", equal, value))
         else:
-            by_content.append((path, equal, value))
+            content_terms.append((path, equal, value))
 
     def matches(namespace: str, name: str, content: Callable[[], Mapping[str, Any]]) -> bool:
-        for is_name, equal, value in by_place:
+        for is_name, equal, value in key_terms:
             if ((name if is_name else namespace) == value) is not equal:
                 return False
-        if not by_content:
+        if not content_terms:
             return True
         obj = content()
-        return all((_lookup(obj, path) == value) is equal for path, equal, value in by_content)
+        return all((_lookup(obj, path) == value) is equal for path, equal, value in content_terms)
 
     return matches
 
 
 def field_terms(selector: str) -> list[tuple[str, bool, str]]:
-    """Each term's path, whether it must be equal, and the value. Raises BadRequest.
+    """Parses a field selector into (path, whether it must be equal, value) terms. Raises BadRequest.
 
-    In a value commas, equal signs and backslashes are written with a backslash before them.
+    In a value, commas, equal signs and backslashes are escaped with a backslash.
     """
     terms = re.findall(r"(?:[^,\\]|\\.?)+", selector, re.DOTALL)
     return [_field_term(term, selector) for term in terms]
 
 
 def _field_term(term: str, selector: str) -> tuple[str, bool, str]:
-    found = re.match(r"(.*?)(!=|==|=)(.*)", term, re.DOTALL)
-    if found is None:
+    match = re.match(r"(.*?)(!=|==|=)(.*)", term, re.DOTALL)
+    if match is None:
         raise BadRequest(f"invalid selector: '{selector}'; can't understand '{term}'")
-    path, operator, value = found.groups()
+    path, operator, value = match.groups()
     if "=" in re.sub(r"\\.", "", value):
         raise BadRequest(f"invalid selector: '{selector}'; can't understand '{term}'")
     return path, operator != "!=", re.sub(r"\\([\\,=])", r"\1", value)
@@ -89,10 +89,10 @@ def _field_term(term: str, selector: str) -> tuple[str, bool, str]:
 
 def _lookup(obj: Mapping[str, Any], path: str) -> str:
     value: Any = obj
-    for part in path.split("."):
+    for key in path.split("."):
         if not isinstance(value, Mapping):
             return ""
-        value = value.get(part)
+        value = value.get(key)
     if value is None:
         return "false" if path in _FALSE_BY_DEFAULT else ""
     if isinstance(value, bool):

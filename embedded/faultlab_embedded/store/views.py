@@ -1,4 +1,4 @@
-"""Objects as a served version shows them, where that differs from how they are stored."""
+"""Converts objects between their stored form and a served version."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from faultlab_embedded.store.strategy import Object
 
 
 def encode_as(resource: Resource, version: str, record: Record) -> bytes:
-    """The JSON of a stored object in one served version."""
-    # With several versions an object may still be stored under the one that was the storage version then.
+    """Returns the JSON of a stored object in a served version."""
+    # With several versions, an object may still be stored in an earlier storage version.
     if resource.stored_as is None and len(resource.strategies) == 1:
         return record.raw
     return msgspec.json.encode(show_as(resource, version, record.decode()))
@@ -28,12 +28,12 @@ def encode_item(resource: Resource, version: str, record: Record) -> bytes:
 
 
 def show_as(resource: Resource, version: str, obj: Object) -> Object:
-    """A stored object in one served version."""
+    """Converts a stored object to a served version."""
     if resource.conversion is not None:
         return resource.conversion.outgoing(obj)
     return {**obj, "apiVersion": resource.api_version(version)}
 
 
 def store_as(resource: Resource, obj: Object) -> Object:
-    """An object of a served version as the registry takes it."""
+    """Converts an object of a served version to the form that the registry stores."""
     return obj if resource.conversion is None else resource.conversion.incoming(obj)

@@ -8,7 +8,7 @@ from faultlab_embedded.store.log import Change, EventType, Log, Record
 from faultlab_embedded.store.selectors import FieldMatch, LabelMatch, parse_fields, parse_labels
 
 WATCH_BATCH = 256
-"""Changes that a watcher takes at a time."""
+"""How many changes a watcher reads at a time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,30 +42,30 @@ class Watcher:
         self._woken = log.subscribe()
 
     def close(self) -> None:
-        """Stop being woken. Safe to call twice."""
+        """Unsubscribes from the log. Idempotent."""
         self._log.unsubscribe(self._woken)
 
     async def next(self) -> list[tuple[EventType, Record]]:
-        """The next changes that concern the selection, at least one. Raises Expired for a reader too far
-        behind.
+        """Waits for and returns the next changes that match the selection, at least one.
 
-        An object that changes into or out of the selection is ADDED or DELETED, as the selection sees it. May
-        be cancelled at any time without losing a change.
+        An object that changes into or out of the selection is reported as ADDED or DELETED. Raises Expired if
+        the reader is too far behind. May be cancelled at any time without losing a change.
         """
         while True:
             self._woken.clear()
             changes = self._log.read(self._position, WATCH_BATCH)
             self._position += len(changes)
-            if seen := [event for change in changes if (event := self._seen(change)) is not None]:
-                return seen
+            if events := [event for change in changes if (event := self._seen(change)) is not None]:
+                return events
             if not changes:
                 await self._woken.wait()
 
     def _seen(self, change: Change) -> tuple[EventType, Record] | None:
-        before = change.before is not None and self._selection.matches(change.before)
-        after = change.type != "DELETED" and self._selection.matches(change.record)
-        if not before and not after:
+        """Returns the event that this selection sees for a change, or None if it sees none."""
+        matched_before = change.before is not None and self._selection.matches(change.before)
+        matches_after = change.type != "DELETED" and self._selection.matches(change.record)
+        if not matched_before and not matches_after:
             return None
-        if not after:
+        if not matches_after:
             return "DELETED", change.last_seen()
-        return ("MODIFIED" if before else "ADDED"), change.record
+        return ("MODIFIED" if matched_before else "ADDED"), change.record

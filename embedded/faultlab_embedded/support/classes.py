@@ -10,20 +10,20 @@ Object = Mapping[str, Any]
 
 
 class Use(NamedTuple):
-    """A field that an object sets."""
+    """One occurrence of a field in an object."""
 
     path: str
     value: Any
     parents: tuple[Object, ...]
-    """From the object itself down to the part that has the field."""
+    """The enclosing objects, from the top-level object down to the one that has the field."""
 
 
 @dataclass(frozen=True, slots=True)
 class Unsupported:
-    """A field that gets the Event, with `instead` as its explanation.
+    """A field that causes an `Unsupported` Event, with `instead` as its explanation.
 
-    `when` tells the values that get it from those that the world honours anyway. By default it is every value
-    but false, zero and empty.
+    `when` tells the values that cause the Event from those that the world honours anyway. By default, every
+    value but false, zero and empty causes it.
     """
 
     instead: str
@@ -31,23 +31,24 @@ class Unsupported:
 
 
 def unless(*honoured: Any) -> Callable[[Use], bool]:
-    """The `when` of a field of which only some values are honoured."""
+    """Returns a `when` predicate that is true for any set value except the `honoured` ones."""
     return lambda use: use.value not in (None, "", *honoured)
 
 
 def always(_: Use) -> bool:
-    """The `when` of a field that asks for something even if it is empty or zero."""
+    """A `when` predicate for a field that requests something even if it is empty or zero."""
     return True
 
 
 @dataclass(frozen=True, slots=True)
 class Fields:
-    """The fields of one type of the schema. Several names in one string are separated by spaces.
+    """Classifies the fields of one type of the schema. Several names in one string are separated by spaces.
 
-    The types of implemented fields need their own entry; the other two classes cover all that is below.
+    The types of implemented fields need their own entry. The other two classes cover everything below the
+    field.
     """
 
     implemented: str = ""
     no_effect: Mapping[str, str] = field(default_factory=dict)
-    """Why a program would not notice that they are ignored."""
+    """The reason why a program would not notice that these fields are ignored."""
     unsupported: Mapping[str, Unsupported] = field(default_factory=dict)

@@ -28,7 +28,7 @@ WATCHED = (
 
 
 class UnsupportedReconciler:
-    """For one resource: one Event for each field of each object, when the field first appears."""
+    """Records one Event for each unsupported field of a resource's objects, when the field first appears."""
 
     def __init__(self, registry: Registry, recorder: Recorder, resource: str) -> None:
         self._registry = registry
@@ -37,11 +37,11 @@ class UnsupportedReconciler:
         self._reported: dict[tuple[str, str], set[tuple[str, Finding]]] = {}
 
     def sources(self) -> list[Source]:
-        """The objects themselves."""
+        """Returns the watch on the resource's objects."""
         return [Source(self._resource, own_key)]
 
     def reconcile(self, namespace: str, name: str) -> None:
-        """Reports what is new about one object."""
+        """Records Events for the unsupported fields that are new in one object."""
         before = self._reported.pop((namespace, name), set())
         found = self._registry.find(self._resource, namespace or None, name)
         if found is None:

@@ -7,31 +7,39 @@ from typing import NamedTuple
 
 from faultlab_embedded.schema.builtin import Schema, schema_of
 from faultlab_embedded.schema.decoding import GO_TYPE
-from faultlab_embedded.support.classes import Object, Use
+from faultlab_embedded.support.classes import Object, Unsupported, Use
 from faultlab_embedded.support.kinds import TYPES
 
-_UNSUPPORTED = {
-    (type_name, name): unsupported
-    for type_name, fields in TYPES.items()
-    for names, unsupported in fields.unsupported.items()
-    for name in names.split()
-}
+
+def _index_unsupported() -> dict[tuple[str, str], Unsupported]:
+    """Returns the unsupported fields by (type name, field name)."""
+    index: dict[tuple[str, str], Unsupported] = {}
+    for owner_type, fields in TYPES.items():
+        for names, unsupported in fields.unsupported.items():
+            for name in names.split():
+                index[owner_type, name] = unsupported
+    return index
+
+
+_UNSUPPORTED = _index_unsupported()
 
 
 class Finding(NamedTuple):
+    """An unsupported field that an object sets."""
+
     path: str
     instead: str
     """What happens instead, and what to do about it."""
 
 
 def findings(obj: Object) -> list[Finding]:
-    """Of an object as it is stored, with its defaults; none for a custom resource."""
+    """Returns the unsupported fields that a stored, defaulted object sets. A custom resource has none."""
     group, _, version = obj["apiVersion"].rpartition("/")
     return list(_within(schema_of(group, version, obj["kind"]) or {}, "", (obj,)))
 
 
 def type_name(schema: Schema) -> str:
-    """`PodSpec` and the like; empty for a plain value."""
+    """Returns a schema's type name, such as `PodSpec`, or "" for a plain value."""
     return str(schema.get(GO_TYPE, "")).rpartition(".")[2]
 
 
@@ -50,7 +58,7 @@ def _within(schema: Schema, path: str, parents: tuple[Object, ...]) -> Iterator[
         elif name in implemented and isinstance(value, dict):
             yield from _within(schema["properties"][name], where, (*parents, value))
         elif name in implemented and isinstance(value, list):
-            for index, item in enumerate(value):
-                if isinstance(item, dict):
+            for index, element in enumerate(value):
+                if isinstance(element, dict):
                     items = schema["properties"][name]["items"]
-                    yield from _within(items, f"{where}[{index}]", (*parents, item))
+                    yield from _within(items, f"{where}[{index}]", (*parents, element))

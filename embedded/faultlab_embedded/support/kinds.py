@@ -9,7 +9,7 @@ RECORDS = {
     "ControllerRevision Event Lease": "on Kubernetes too, it is data that clients write and read",
     "ClusterRole ClusterRoleBinding Role RoleBinding": "it grants rights, and every token has all of them",
 }
-"""The kinds for which being stored is all there is to do, and why."""
+"""The kinds that only need to be stored, with the reason."""
 
 _FROM_OUTSIDE = "it is about traffic from outside, which only a type that gets the Event would let in"
 _ONLY_INDEXED = Unsupported("it needs completionMode Indexed, which is not supported", always)

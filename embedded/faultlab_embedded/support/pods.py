@@ -22,16 +22,17 @@ def _pod_spec(use: Use) -> Object:
 
 
 def _containers(use: Use) -> list[Object]:
-    """The container that a field belongs to, or all of them if it is the pod's."""
+    """Returns the container that a field belongs to, or all containers if the field is the pod's."""
     spec = _pod_spec(use)
-    every = [*spec["containers"], *(spec.get("initContainers") or ())]
-    return [each for each in every if any(each is parent for parent in use.parents)] or every
+    containers = [*spec["containers"], *(spec.get("initContainers") or ())]
+    parent_ids = {id(parent) for parent in use.parents}
+    return [container for container in containers if id(container) in parent_ids] or containers
 
 
 def _security(use: Use, name: str) -> list[Any]:
-    """The setting of a security context that holds for each of those containers."""
+    """Returns the effective value of a security context setting for each container that the field affects."""
     inherited = (_pod_spec(use).get("securityContext") or {}).get(name)
-    return [(each.get("securityContext") or {}).get(name, inherited) for each in _containers(use)]
+    return [(container.get("securityContext") or {}).get(name, inherited) for container in _containers(use)]
 
 
 def _may_be_root(use: Use) -> bool:
@@ -39,6 +40,7 @@ def _may_be_root(use: Use) -> bool:
 
 
 def _forbids_root_in_vain(use: Use) -> bool:
+    """Returns whether runAsNonRoot is set for a container that may still run as root."""
     settings = zip(_security(use, "runAsNonRoot"), _security(use, "runAsUser"), strict=True)
     return bool(use.value) and any(non_root and not user for non_root, user in settings)
 
@@ -48,14 +50,15 @@ def _is_no_sidecar(use: Use) -> bool:
 
 
 def _is_mapped(use: Use) -> bool:
+    """Returns whether the field is set in a pod without hostNetwork."""
     return bool(use.value) and not _pod_spec(use).get("hostNetwork")
 
 
 def _needs_more_nodes(use: Use) -> bool:
     return any(
-        each.get("whenUnsatisfiable") == "DoNotSchedule"
-        and (each.get("topologyKey") != "kubernetes.io/hostname" or each.get("minDomains", 1) > 1)
-        for each in use.value
+        constraint.get("whenUnsatisfiable") == "DoNotSchedule"
+        and (constraint.get("topologyKey") != "kubernetes.io/hostname" or constraint.get("minDomains", 1) > 1)
+        for constraint in use.value
     )
 
 

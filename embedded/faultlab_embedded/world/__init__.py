@@ -1,4 +1,4 @@
-"""The life of an embedded world: `up`, `hold`, `status`, `down`. Imports only what these need."""
+"""The lifecycle of an embedded world: `up`, `hold`, `status`, `down`. Imports only what these need."""
 
 from faultlab_embedded.images.image import Image
 from faultlab_embedded.node.images import ImageTable, default_table

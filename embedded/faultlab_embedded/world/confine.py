@@ -1,5 +1,4 @@
-"""Confines the world's process at startup: mounts, limits, its tie to its
-parent."""
+"""Confines the world's process at startup: its mounts, its limits and its link to its parent."""
 
 from __future__ import annotations
 
@@ -16,35 +15,35 @@ _MAX_FILES = 65_536
 
 
 def outer_pid() -> int:
-    """This process's PID as the machine sees it; to be asked before `confine` mounts a new /proc."""
+    """Returns this process's PID as the machine sees it. Call it before `confine` mounts a new /proc."""
     return int(os.readlink("/proc/self"))
 
 
 def parent_is_gone(life: int) -> bool:
-    """Whether the supervisor died before its parent-death signal was set up."""
+    """Returns whether the supervisor died before the parent-death signal was set up."""
     poll = select.poll()
     poll.register(life, 0)
     return bool(poll.poll(0))
 
 
 def confine(home: Path) -> None:
-    """Private mounts, a /proc of this PID namespace, an empty /run, a host name. Raises OSError.
+    """Sets up private mounts, this PID namespace's /proc, an empty /run and a host name. Raises OSError.
 
     `home` stays visible even if it is below /run.
     """
     sc.mount("none", "/", flags=sc.MS_REC | sc.MS_PRIVATE)
-    held = os.open(home, os.O_PATH | os.O_CLOEXEC)
+    home_fd = os.open(home, os.O_PATH | os.O_CLOEXEC)
     sc.mount("proc", "/proc", "proc", sc.MS_NOSUID | sc.MS_NODEV | sc.MS_NOEXEC)
     sc.mount("run", "/run", "tmpfs", sc.MS_NOSUID | sc.MS_NODEV, "mode=0755,size=1g")
     if home.is_relative_to("/run"):
         home.mkdir(parents=True)
-        sc.mount(f"/proc/self/fd/{held}", str(home), flags=sc.MS_BIND | sc.MS_REC)
-    os.close(held)
+        sc.mount(f"/proc/self/fd/{home_fd}", str(home), flags=sc.MS_BIND | sc.MS_REC)
+    os.close(home_fd)
     with suppress(OSError):  # shows the machine's interfaces if it stays; no harm beyond that
         sc.mount("sysfs", "/sys", "sysfs", sc.MS_NOSUID | sc.MS_NODEV | sc.MS_NOEXEC)
     for name in ("containers", "rootfs", "memory"):
         (RUN_DIRECTORY / name).mkdir(parents=True)
     sc.sethostname(NODE_NAME)
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = _MAX_FILES if hard == resource.RLIM_INFINITY else min(hard, _MAX_FILES)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+    soft = _MAX_FILES if hard == resource.RLIM_INFINITY else min(hard, _MAX_FILES)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))

@@ -1,7 +1,7 @@
 """The credentials for this world's API server, stored in HOME/pki.
 
-Tokens are kept from one life of the world to the next; certificates are made anew at each start, so that none
-expires and they name the node's current address.
+Tokens persist across restarts of the world. Certificates are regenerated at each start, so that none expires
+and they name the node's current address.
 """
 
 from __future__ import annotations
@@ -28,17 +28,17 @@ DEFAULT_NAMESPACE = "faultlab"
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """See `load`."""
+    """The API server's certificates and tokens. `secret` is the key from which account tokens are derived."""
 
     directory: Path
     certificates: Certificates
     admin_token: str
     secret: bytes
     tokens: MutableMapping[str, str]
-    """Bearer token -> user name; grows as pods get theirs."""
+    """User names by bearer token. Grows as tokens are issued to pods."""
 
     def account_token(self, namespace: str, account: str) -> str:
-        """The token of a ServiceAccount; the same in each life of the world."""
+        """Issues a ServiceAccount's token, which stays the same across restarts of the world."""
         user = f"system:serviceaccount:{namespace}:{account}"
         token = hmac.new(self.secret, user.encode(), hashlib.sha256).hexdigest()
         self.tokens[token] = user
@@ -49,13 +49,13 @@ class Credentials:
         return self.certificates.server_context(self.directory)
 
     def write_kubeconfig(self, path: Path, url: str) -> None:
-        """Mode 0600, replaced in one step."""
+        """Atomically writes the admin's kubeconfig, with mode 0600."""
         text = kubeconfig(url, self.certificates.ca, self.admin_token, namespace=DEFAULT_NAMESPACE)
         write_private(path, text.encode())
 
 
 def load(directory: Path, node_address: str) -> Credentials:
-    """Certificates for loopback and the bridge, and the tokens of this home, made where missing."""
+    """Creates certificates for loopback and the node's address, and loads or creates this home's tokens."""
     directory.mkdir(parents=True, exist_ok=True)
     directory.chmod(0o700)
     certificates = make_certificates([node_address])

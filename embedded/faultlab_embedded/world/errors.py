@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 class WorldError(Exception):
-    """Base of the tree."""
+    """The base of all errors in starting, using and stopping a world."""
 
 
 class NotLinux(WorldError):
@@ -18,18 +18,18 @@ class NotLinux(WorldError):
 
 
 class NamespacesForbidden(WorldError):
-    """This machine does not let this user make the namespaces."""
+    """This machine does not allow this user to create the namespaces."""
 
     def __init__(self, what: str) -> None:
         super().__init__(f"this machine refuses the namespaces that the embedded world consists of ({what})")
 
 
 class StartFailed(WorldError):
-    """The world ended before it was ready; the message has the reason and the log's place."""
+    """The world ended before it was ready. The message has the reason and the log's path."""
 
 
 class PortTaken(StartFailed):
-    """Somebody else listens on a port that was asked for."""
+    """A requested port is already in use."""
 
 
 class NotRunning(WorldError):

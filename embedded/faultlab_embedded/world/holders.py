@@ -1,4 +1,4 @@
-"""The world's side of holding: counts holders and says when the last one is gone. See `holding`."""
+"""The server side of `holding`: counts the clients that keep the world alive."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Holders:
         self._ended = False
 
     async def serve(self) -> None:
-        """Listens; a world that is not persistent ends if nobody holds it within 15 s."""
+        """Starts listening. A world that is not persistent ends if no holder connects within 15 s."""
         name, fd = short_path(self._home.hold_socket)
         try:
             with suppress(FileNotFoundError):
@@ -48,17 +48,17 @@ class Holders:
                 if line == "hold" and not (holding or self._ended) and self._count < _MAX_HOLDERS:
                     holding = True
                     self._count += 1
-                    answer = "held"
+                    reply = "held"
                 elif line == "bye":
                     last = holding and self._count == 1 and not self.persist
-                    answer = "ending" if last else "staying"
+                    reply = "ending" if last else "staying"
                 elif line == "persist":
                     self.persist = True
                     self._on_persist()
-                    answer = "persistent"
+                    reply = "persistent"
                 else:
-                    answer = "refused"
-                writer.write(f"{answer}\n".encode())
+                    reply = "refused"
+                writer.write(f"{reply}\n".encode())
                 await writer.drain()
                 if line == "bye":
                     break

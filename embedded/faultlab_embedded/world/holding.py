@@ -1,8 +1,8 @@
-"""Holding a world: a connection that keeps one that is not persistent alive.
+"""Keeps a non-persistent world alive, by holding a connection to it.
 
-The protocol on HOME/hold.sock is lines of text: a holder says `hold` and is answered `held`; it goes by
-closing the connection (or dying), or by saying `bye` and hearing `ending` (it was the last, the world ends)
-or `staying`. `persist` is answered `persistent`.
+The protocol on HOME/hold.sock is lines of text. A holder sends `hold` and receives `held`. It leaves by
+closing the connection (or dying), or by sending `bye` and receiving `ending` (it was the last, so the world
+ends) or `staying`. The reply to `persist` is `persistent`.
 """
 
 from __future__ import annotations
@@ -22,29 +22,29 @@ _END_S = 8.0
 
 @contextmanager
 def hold(home: Path) -> Iterator[WorldInfo]:
-    """Keeps the world in `home` alive for the time of the block. Raises NotRunning.
+    """Keeps the world in `home` alive for the duration of the block. Raises NotRunning.
 
-    Leaving the block as the last holder of a world that is not persistent waits until it is gone, state
-    included.
+    When the last holder of a non-persistent world leaves the block, it waits until the world and its state
+    are gone.
     """
-    place = Home(home.resolve())
-    info = place.read_info()
-    if info is None or not place.is_alive():
-        raise NotRunning(f"no world runs in {place.path}; start one with `faultlab up`")
-    with _connect(place) as connection:
+    world_home = Home(home.resolve())
+    info = world_home.read_info()
+    if info is None or not world_home.is_alive():
+        raise NotRunning(f"no world runs in {world_home.path}; start one with `faultlab up`")
+    with _connect(world_home) as connection:
         if _ask(connection, "hold") != "held":
-            raise NotRunning(f"the world in {place.path} is about to end, or has too many holders")
+            raise NotRunning(f"the world in {world_home.path} is about to end, or has too many holders")
         try:
             yield info
         finally:
-            last = "ending"
+            reply = "ending"
             with suppress(OSError):
-                last = _ask(connection, "bye")
-    if last != "staying":
-        place.wait_dead(_END_S)
-        with place.taking_turns(_END_S):
-            if not place.is_alive():
-                place.tidy()  # the supervisor has done it, unless it was killed
+                reply = _ask(connection, "bye")
+    if reply != "staying":
+        world_home.wait_dead(_END_S)
+        with world_home.taking_turns(_END_S):
+            if not world_home.is_alive():
+                world_home.tidy()  # the supervisor has done it, unless it was killed
 
 
 def request_persist(place: Home) -> None:
@@ -54,7 +54,7 @@ def request_persist(place: Home) -> None:
 
 
 def short_path(path: Path) -> tuple[str, int]:
-    """A spelling of a socket's path that fits into 107 bytes, and the descriptor that makes it valid."""
+    """Returns (a path to the socket that fits into 107 bytes, the descriptor that must stay open for it)."""
     fd = os.open(path.parent, os.O_PATH | os.O_CLOEXEC)
     return f"/proc/self/fd/{fd}/{path.name}", fd
 
@@ -75,10 +75,10 @@ def _connect(place: Home) -> socket.socket:
 
 def _ask(connection: socket.socket, word: str) -> str:
     connection.sendall(f"{word}\n".encode())
-    answer = b""
-    while not answer.endswith(b"\n"):
-        piece = connection.recv(64)
-        if not piece:
+    reply = b""
+    while not reply.endswith(b"\n"):
+        chunk = connection.recv(64)
+        if not chunk:
             break
-        answer += piece
-    return answer.decode().strip()
+        reply += chunk
+    return reply.decode().strip()

@@ -3,13 +3,13 @@
     world.log        the log of the world's process
     world.json       where to reach the world that runs (`WorldInfo`)
     alive            held locked (flock) by the world's supervisor as long as it lives; holds its PID
-    temporary        there while the state is to go with the world (not persistent, and began without any)
+    temporary        exists if the state is deleted with the world (not persistent, and began empty)
     starting         locked by whoever starts or stops the world, so that two at once take turns
     hold.sock        where holders of a world that is not persistent keep a connection
     kubeconfig       mode 0600
     pki/             certificates and tokens
     state/           the registry's database
-    claims/ pods/ logs/   the node's
+    claims/ pods/ logs/   the node's data
 
 A lock cannot be stale: the kernel releases it when its holder dies, however it dies. So `alive` being locked
 is the one sign of life, and every other file without it is a leftover.
@@ -33,7 +33,7 @@ with suppress(ImportError):  # Unavailable on Windows, where no world runs but t
 
 _POLL_S = 0.02
 _KEPT_BY_PURGE = ("world.log", "alive", "starting", "progress")
-"""The last is not the world's: whoever starts it may keep there what must outlast it."""
+"""The files that `purge` keeps. `progress` belongs to whoever starts the world, and must outlast it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +57,7 @@ class WorldInfo:
 
 @dataclass(frozen=True, slots=True)
 class Home:
-    """The paths; see the module's docstring."""
+    """The paths and locks in a world's home directory; see the module's docstring."""
 
     path: Path
 
@@ -98,7 +98,7 @@ class Home:
         return self.path / "state" / "registry.sqlite"
 
     def make(self) -> None:
-        """Creates the directory, for its owner alone. Raises WorldError where that is not possible."""
+        """Creates the directory, accessible only to its owner. Raises WorldError if that fails."""
         try:
             self.path.mkdir(parents=True, exist_ok=True)
             self.path.chmod(0o700)
@@ -108,7 +108,7 @@ class Home:
             ) from error
 
     def is_alive(self) -> bool:
-        """Whether a world (or its start) is under way here."""
+        """Returns whether a world is running or starting in this home."""
         if not self.alive.exists():
             return False
         try:
@@ -124,7 +124,7 @@ class Home:
         return False
 
     def wait_dead(self, timeout_s: float) -> bool:
-        """Waits until the world is gone; False if it is still there after `timeout_s`."""
+        """Waits until the world is gone. Returns False if it is still there after `timeout_s`."""
         deadline = time.monotonic() + timeout_s
         while self.is_alive():
             if time.monotonic() > deadline:
@@ -133,9 +133,9 @@ class Home:
         return True
 
     def lock_alive(self) -> int:
-        """Takes the supervisor's lock, which claims the home.
+        """Takes the supervisor's lock, which claims the home for as long as the returned descriptor is open.
 
-        The descriptor is the claim. Raises WorldError if it is taken.
+        Raises WorldError if the lock is taken.
         """
         fd = os.open(self.alive, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
@@ -148,7 +148,7 @@ class Home:
         return fd
 
     def supervisor_pid(self) -> int | None:
-        """The PID in `alive`; means something only while `is_alive`."""
+        """Returns the PID in `alive`, or None. It is meaningful only while `is_alive`."""
         try:
             return int(self.alive.read_text())
         except (FileNotFoundError, ValueError):
@@ -156,7 +156,10 @@ class Home:
 
     @contextmanager
     def taking_turns(self, timeout_s: float) -> Iterator[None]:
-        """Holds the lock of starting and stopping. Raises WorldError after `timeout_s`."""
+        """Holds the lock for starting and stopping.
+
+        Raises WorldError if it is not free within `timeout_s`.
+        """
         self.make()
         fd = os.open(self.starting, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
@@ -177,22 +180,21 @@ class Home:
             os.close(fd)
 
     def read_info(self) -> WorldInfo | None:
-        """Reads the info that a world wrote when it became ready; may be a dead one's."""
+        """Reads the info that a world wrote when it became ready, or None. The world may have died since."""
         try:
             return WorldInfo(**json.loads(self.info.read_text()))
         except (FileNotFoundError, ValueError, TypeError):
             return None
 
     def write_info(self, info: WorldInfo) -> None:
-        """Replaces it in one step."""
-        fresh = self.info.with_suffix(".tmp")
-        fresh.write_text(json.dumps(asdict(info), indent=1))
-        fresh.chmod(0o600)
-        fresh.replace(self.info)
+        """Writes world.json atomically."""
+        temporary = self.info.with_suffix(".tmp")
+        temporary.write_text(json.dumps(asdict(info), indent=1))
+        temporary.chmod(0o600)
+        temporary.replace(self.info)
 
     def tidy(self) -> None:
-        """Removes what a world that is gone leaves: always the signs that it runs, a temporary one's state
-        too."""
+        """Removes a stopped world's world.json and socket, and all of its state if it was temporary."""
         for file in (self.info, self.hold_socket):
             file.unlink(missing_ok=True)
         if self.temporary.exists():
@@ -209,7 +211,7 @@ class Home:
                 entry.unlink(missing_ok=True)
 
     def log_tail(self, lines: int = 15) -> str:
-        """The end of the log, for messages."""
+        """Returns the last lines of the world's log, for error messages."""
         try:
             text = self.log.read_bytes()[-8192:].decode(errors="replace")
         except FileNotFoundError:

@@ -61,36 +61,37 @@ def up(
     front: str = "",
     definitions: Sequence[str] = (),
 ) -> WorldInfo:
-    """Starts the world in `home` unless it runs, and returns once its API serves and its static pods run.
+    """Starts the world in `home` unless it is running, and returns once its API serves and its static pods
+    run.
 
-    `objects` are created or server-side applied at the start, namespaces and CRDs first, the others in
-    their order. A world that is not `persist` ends itself when its last holder (`hold`) is gone (the first
-    one has 15 s to come), and its state goes with it unless there was some before. Asking for a persistent
-    world makes a running one persistent; `objects`, `static_pods`, `images` and ports of a running world
-    stay as they are.
+    `objects` are created or server-side applied at the start: namespaces and CRDs first, the others in their
+    order. Without `persist`, the world ends when its last holder (see `hold`) leaves, or if none comes within
+    15 s, and its state is deleted unless there was some before. `persist` also makes a running world
+    persistent. The `objects`, `static_pods`, `images` and ports of a running world stay as they are.
 
-    `definitions` are further CRDs, each as YAML. The world reads and applies them while the programs of its
-    static pods start, and before its API answers anybody. So `objects` cannot be of their kinds.
+    `definitions` are further CRDs, each as YAML. The world applies them while the programs of its static pods
+    start, and before its API responds. So `objects` cannot be of their kinds.
 
-    Ports of 0 are chosen by the system. Pods have an address of each of `ip_families` (`IPv4`, `IPv6`), and
-    are known by that of the first. `front` is the port of a pod, `NAMESPACE/POD:PORT`, whose pages are those
-    of the world: see `world.pages`. Raises NotLinux, NamespacesForbidden, StartFailed or another
-    WorldError.
+    Ports of 0 are chosen by the system. Pods get an address in each of `ip_families` (`IPv4`, `IPv6`), of
+    which the first is their primary one. `front` is the port of a pod, `NAMESPACE/POD:PORT`, that serves the
+    world's pages: see `world.pages`.
+
+    Raises NotLinux, NamespacesForbidden, StartFailed or another WorldError.
     """
     if sys.platform != "linux":
         raise NotLinux(sys.platform)
-    place = Home(home.resolve())
-    with place.taking_turns(_TURN_S):
-        if place.is_alive() and (running := _ready_info(place, timeout_s)):
+    world_home = Home(home.resolve())
+    with world_home.taking_turns(_TURN_S):
+        if world_home.is_alive() and (running := _ready_info(world_home, timeout_s)):
             if persist and not running.persist:
-                request_persist(place)
-                return place.read_info() or running
+                request_persist(world_home)
+                return world_home.read_info() or running
             return running
-        place.tidy()
-        if not persist and not place.database.exists():
-            place.temporary.touch()
+        world_home.tidy()
+        if not persist and not world_home.database.exists():
+            world_home.temporary.touch()
         return _start(
-            place,
+            world_home,
             objects,
             definitions,
             static_pods,
@@ -105,7 +106,7 @@ def up(
 
 
 def _ready_info(place: Home, timeout_s: float) -> WorldInfo | None:
-    """The info of a live world; one that is about to end is waited out (None)."""
+    """Waits until a live world is ready and returns its info. Returns None if the world ends instead."""
     deadline = time.monotonic() + timeout_s
     while place.is_alive():
         info = place.read_info()
@@ -135,13 +136,13 @@ def _start(
 
     _rotate_log(place.log)
     ready_read, ready_write = os.pipe()
-    document = memfd_create("order")
+    config_fd = memfd_create("order")
     with (
         _listen(api_port, "the API") as api,
         _listen(pages_port, "the pages") as pages,
         place.log.open("ab") as log,
     ):
-        order = Order(
+        config = Order(
             home=str(place.path),
             objects=list(objects),
             definitions=list(definitions),
@@ -156,35 +157,35 @@ def _start(
             ipv4_subnet=choose_subnet(),
             front=front,
         )
-        os.write(document, json.dumps(asdict(order)).encode())
-        os.lseek(document, 0, os.SEEK_SET)
+        os.write(config_fd, json.dumps(asdict(config)).encode())
+        os.lseek(config_fd, 0, os.SEEK_SET)
         starter = subprocess.Popen(
-            [sys.executable, "-m", "faultlab_embedded.world.supervisor", str(document)],
+            [sys.executable, "-m", "faultlab_embedded.world.supervisor", str(config_fd)],
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=log,
-            pass_fds=(document, api.fileno(), pages.fileno(), ready_write),
+            pass_fds=(config_fd, api.fileno(), pages.fileno(), ready_write),
             start_new_session=True,
             cwd="/",
         )
     os.close(ready_write)
-    os.close(document)
+    os.close(config_fd)
     try:
         try:
-            answer = _read_answer(ready_read, timeout_s)
+            report = _read_answer(ready_read, timeout_s)
         finally:
-            os.close(
-                ready_read
-            )  # Before `end`: a supervisor that it does not find yet sees this, and leaves.
+            # Close before `end`: a supervisor that `end` cannot find yet notices this, and exits.
+            os.close(ready_read)
     except BaseException:
         end(place)
         raise
     finally:
         starter.wait()
-    return _judge(place, answer, timeout_s)
+    return _judge(place, report, timeout_s)
 
 
 def _judge(place: Home, answer: dict[str, Any], timeout_s: float) -> WorldInfo:
+    """Returns the world's info if the startup report says ready. Otherwise stops the world and raises."""
     if answer.get("ready"):
         info = place.read_info()
         if info is not None:
@@ -212,19 +213,19 @@ def _listen(port: int, what: str) -> socket.socket:
 
 
 def _read_answer(fd: int, timeout_s: float) -> dict[str, Any]:
-    """The last JSON line before the pipe's end, or before one that says ready; {} if none came in time."""
+    """Reads the world's startup report, one line of JSON. Returns {} if none comes in time."""
     deadline = time.monotonic() + timeout_s
     data = b""
-    while (left := deadline - time.monotonic()) > 0:
-        if not select.select([fd], [], [], left)[0]:
+    while (remaining_s := deadline - time.monotonic()) > 0:
+        if not select.select([fd], [], [], remaining_s)[0]:
             break
-        piece = os.read(fd, 65536)
-        data += piece
-        if not piece or data.endswith(b"\n"):
+        chunk = os.read(fd, 65536)
+        data += chunk
+        if not chunk or data.endswith(b"\n"):
             lines = data.decode().splitlines()
             if lines:
-                answer: dict[str, Any] = json.loads(lines[0])
-                return answer
+                report: dict[str, Any] = json.loads(lines[0])
+                return report
             return {"error": "its process exited without a message"}
     return {}
 

@@ -16,26 +16,26 @@ _KILL_S = 3.0
 
 
 def status(home: Path) -> WorldInfo | None:
-    """The world that runs in `home` and is ready, or None. What a dead world left does not count."""
-    place = Home(home.resolve())
-    return place.read_info() if place.is_alive() else None
+    """Returns the info of the world that is running and ready in `home`, or None."""
+    world_home = Home(home.resolve())
+    return world_home.read_info() if world_home.is_alive() else None
 
 
 def down(home: Path, *, purge: bool = False) -> bool:
-    """Ends the world in `home`, gracefully within about 3 s; False if none ran. Raises StopFailed.
+    """Stops the world in `home` gracefully, within about 3 s. Returns False if none was running.
 
-    State (objects, claims, logs) stays for the next `up`, unless `purge`.
+    Its state (objects, claims, logs) is kept for the next `up`, unless `purge` is set. Raises StopFailed.
     """
-    place = Home(home.resolve())
-    if not place.path.is_dir():
+    world_home = Home(home.resolve())
+    if not world_home.path.is_dir():
         return False
-    with place.taking_turns(_TURN_S):
-        was_alive = place.is_alive()
+    with world_home.taking_turns(_TURN_S):
+        was_alive = world_home.is_alive()
         if was_alive:
-            end(place)
-        place.tidy()
+            end(world_home)
+        world_home.tidy()
         if purge:
-            place.purge()
+            world_home.purge()
         return was_alive
 
 

@@ -35,7 +35,7 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 def build_pages(registry: Registry, backend: NodeBackend, front: str = "") -> web.Application:
-    """The application; see the module's docstring for what it lets through. `front`: `NAMESPACE/POD:PORT`."""
+    """Builds the pages application; see the module's docstring. `front` is `NAMESPACE/POD:PORT`."""
     pages = _Pages(registry, backend, front)
     app = web.Application(middlewares=[errors_as_status, only_local], client_max_size=MAX_BODY_BYTES)
     app.router.add_get("/pods", pages.index)
@@ -52,7 +52,7 @@ def build_pages(registry: Registry, backend: NodeBackend, front: str = "") -> we
 
 
 def is_loopback(authority: str) -> bool:
-    """Whether a Host header names this machine's loopback."""
+    """Returns whether a Host header names this machine's loopback."""
     try:
         return urlsplit(f"//{authority}").hostname in _LOOPBACK_NAMES
     except ValueError:
@@ -61,7 +61,7 @@ def is_loopback(authority: str) -> bool:
 
 @web.middleware
 async def only_local(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Refuses (403) what another site made a browser send."""
+    """Rejects with 403 any request that another site made a browser send."""
     origin = request.headers.get("Origin")
     if not is_loopback(request.headers.get("Host", "")):
         raise Forbidden("the Host header must be localhost or 127.0.0.1")
@@ -83,7 +83,7 @@ class _Pages:
         self.proxy = Proxy(registry, backend)
 
     async def to_front(self, request: web.Request) -> web.StreamResponse:
-        """Every path that is not the API's."""
+        """Forwards a non-API path to the front pod. If that is unavailable, `/` shows the index."""
         try:
             return await self.proxy.pass_on(request, self._front[0], self._front[2])
         except (NotFound, ServiceUnavailable):
@@ -92,20 +92,18 @@ class _Pages:
             return await self.index(request)
 
     async def index(self, _: web.Request) -> web.Response:
-        """The running pods with a port that is reached from here, as links: by port, then by name."""
-        links = sorted(
-            (
-                str(port["containerPort"]),
-                pod["metadata"]["namespace"],
-                pod["metadata"]["name"],
-                port.get("name", ""),
-            )
-            for pod in self._registry.list("pods")
-            if (pod.get("status") or {}).get("phase") == "Running"
-            for container in lasting_containers(pod["spec"])
-            for port in container.get("ports") or ()
-            if str(port["containerPort"]) in PORTS
-        )
+        """Lists links to the running pods' reachable ports, sorted by port and then by name."""
+        links: list[tuple[str, str, str, str]] = []
+        for pod in self._registry.list("pods"):
+            if (pod.get("status") or {}).get("phase") != "Running":
+                continue
+            meta = pod["metadata"]
+            for container in lasting_containers(pod["spec"]):
+                for port in container.get("ports") or ():
+                    number = str(port["containerPort"])
+                    if number in PORTS:
+                        links.append((number, meta["namespace"], meta["name"], port.get("name", "")))
+        links.sort()
         items = "\n".join(_item(*link) for link in links)
         body = f"<ul>{items}</ul>" if items else f"<p>No pod with port {' or '.join(PORTS)} runs.</p>"
         style = "<style>:root{color-scheme:light dark} body{font:16px/1.6 system-ui;margin:2em}</style>"
@@ -113,12 +111,12 @@ class _Pages:
         return web.Response(text=text, content_type="text/html")
 
     async def forward(self, request: web.Request) -> web.StreamResponse:
-        """`pods/NAME:PORT/proxy/...` and `services/NAME:PORT/proxy/...`"""
+        """Proxies `pods/NAME:PORT/proxy/...` and `services/NAME:PORT/proxy/...` on the allowed ports."""
         target = parse_target(self._registry.catalog, "", "v1", request.match_info["tail"])
         address = parse_address(target.name or "")
         if address.port not in PORTS:
-            wanted = " or ".join(f"{address.name}:{port}" for port in PORTS)
-            raise Forbidden(f"only these ports can be reached from here: {wanted}")
+            allowed = " or ".join(f"{address.name}:{port}" for port in PORTS)
+            raise Forbidden(f"only these ports can be reached from here: {allowed}")
         return await self.proxy.handle(request, target)
 
 

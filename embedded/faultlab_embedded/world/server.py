@@ -54,7 +54,10 @@ Order = Mapping[str, Any]
 
 
 def run(order: Order, life: int) -> int:
-    """The whole life of the world; returns the exit code. `life` is a pipe that ends with the supervisor."""
+    """Runs the world until it is stopped, and returns the exit code.
+
+    `lifeline_fd` is a pipe that closes when the supervisor exits.
+    """
     logging.basicConfig(
         stream=sys.stderr, level=logging.WARNING, format="%(asctime)s %(levelname)s %(name)s: %(message)s"
     )
@@ -86,21 +89,21 @@ class _World:
         reaper = Reaper()
         reaper.install()
         bridge = Bridge(self._order["ip_families"], self._order["ipv4_subnet"])
-        keys = credentials.load(self._home.pki, bridge.node_address)
+        creds = credentials.load(self._home.pki, bridge.node_address)
         self._home.database.parent.mkdir(parents=True, exist_ok=True)
         registry = open_registry(self._home.database, bridge.subnet)
         await in_own_thread(bridge.start)
         async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=256, force_close=True)) as http:
-            kubelet = self._make_node(registry, bridge, reaper, keys, http)
-            controllers = ControllerManager(registry, keys.certificates.ca)
+            kubelet = self._make_node(registry, bridge, reaper, creds, http)
+            controllers = ControllerManager(registry, creds.certificates.ca)
             # A pod that calls the API before it is served waits in the backlog, and never misses a kind.
-            inside = _listen_for_pods(bridge.node_address)
+            pod_listener = _listen_for_pods(bridge.node_address)
             _apply_all(registry, self._order["objects"])
             controllers.start()
             kubelet.start()
             if await self._static_pods_begin(kubelet):
                 await _define(registry, self._order["definitions"])
-                await self._serve(registry, kubelet, keys, inside)
+                await self._serve(registry, kubelet, creds, pod_listener)
                 await self._live()
             log.info("stopping")
             self._home.info.unlink(missing_ok=True)  # new clients now wait for the next world
@@ -112,7 +115,7 @@ class _World:
         registry.close()
 
     async def _static_pods_begin(self, kubelet: Kubelet) -> bool:
-        """Waits for them; returns False if the world has to end first."""
+        """Waits until the static pods have begun. Returns False if the world is stopped first."""
         stopped = asyncio.create_task(self._stop.wait())
         static = asyncio.create_task(kubelet.wait_for_static_pods())
         await asyncio.wait((stopped, static), return_when=asyncio.FIRST_COMPLETED)
@@ -121,13 +124,13 @@ class _World:
         return not self._stop.is_set()
 
     async def _live(self) -> None:
-        """Says that the world is ready, and returns when it has to end."""
+        """Reports that the world is ready, and waits until it has to stop."""
         holders = Holders(self._home, self._order["persist"], self._stop.set, self._persist)
         await holders.serve()
         if not self._stop.is_set():
             self._write_info(self._order["persist"])
             if not report_startup(self._order["ready_fd"], ready=True):
-                return  # who wanted this world died or gave up waiting
+                return  # the launcher died or gave up waiting
             os.close(self._order["ready_fd"])
             await self._stop.wait()
 
@@ -184,7 +187,7 @@ class _World:
     async def _serve(
         self, registry: Registry, kubelet: Kubelet, keys: credentials.Credentials, inside: socket.socket
     ) -> None:
-        """API on loopback outside and on the bridge inside; pages on loopback outside."""
+        """Serves the API on the machine's loopback and on the bridge, and the pages on the loopback."""
         app = build_app(registry, kubelet, Settings(tokens=keys.tokens, private_pod_network=True))
         api = web.AppRunner(app, shutdown_timeout=SHUTDOWN_TIMEOUT_S, handle_signals=False)
         pages = web.AppRunner(
@@ -210,7 +213,7 @@ def _listen_for_pods(address: str) -> socket.socket:
 
 
 async def _define(registry: Registry, definitions: Sequence[str]) -> None:
-    """Applies CRDs from their YAML. That takes a second, so the node gets a turn after each."""
+    """Applies CRDs from their YAML. That takes a second, so it yields to the event loop after each."""
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     for text in definitions:
         registry.apply(yaml.load(text, loader))
@@ -218,7 +221,7 @@ async def _define(registry: Registry, definitions: Sequence[str]) -> None:
 
 
 def _apply_all(registry: Registry, objects: list[dict[str, Any]]) -> None:
-    """Namespaces and CRDs first: the others live in them and by them."""
+    """Applies the objects: first namespaces, CRDs and ServiceAccounts, on which the others depend."""
     rank = {kind: number for number, kind in enumerate(_FIRST_KINDS)}
-    for obj in sorted(objects, key=lambda o: rank.get(o.get("kind", ""), len(rank))):
+    for obj in sorted(objects, key=lambda manifest: rank.get(manifest.get("kind", ""), len(rank))):
         registry.apply(obj)

@@ -16,7 +16,7 @@ def report_startup(fd: int, **fields: Any) -> bool:
 
 
 def launcher_is_gone(fd: int) -> bool:
-    """Whether nobody waits for the report any more."""
+    """Returns whether the launcher has stopped waiting for the report."""
     poll = select.poll()
     poll.register(fd, select.POLLERR)
     return bool(poll.poll(0))

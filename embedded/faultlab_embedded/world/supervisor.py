@@ -3,7 +3,7 @@
 It is no child of the launcher, and the parent of the world's PID 1. If it dies, the kernel kills the world
 (parent-death signal, and the world reads a pipe of which this process holds the other end); if the world
 dies, the kernel kills every pod with it. So a SIGKILL of any of them leaves no process, namespace or mount
-behind. Run by the launcher as `python -m faultlab_embedded.world.supervisor FD`, where FD holds an `Order`.
+behind. Run by the launcher as `python -m faultlab_embedded.world.supervisor FD`, where FD holds its config.
 
 Keep the imports small: the process is forked.
 """
@@ -35,18 +35,18 @@ _REFUSALS = (errno.EPERM, errno.EACCES, errno.ENOSPC, errno.EINVAL, errno.ENOSYS
 
 
 def main() -> None:
-    """Reads the order, becomes the world's parent, ends with it."""
+    """Reads the `WorldConfig`, forks the world's process, and cleans up after it has exited."""
     with os.fdopen(int(sys.argv[1]), "rb") as source:
-        order: dict[str, Any] = json.loads(source.read())
+        config: dict[str, Any] = json.loads(source.read())
     if os.fork():
-        os._exit(0)  # the launcher has waited for this one, and no zombie of the other stays with it
-    home = Home(Path(order["home"]))
-    ready: int = order["ready_fd"]
-    world_fds = [ready, order["api_fd"], order["pages_fd"]]
+        os._exit(0)  # detach: the launcher reaps this process, so the child never becomes its zombie
+    home = Home(Path(config["home"]))
+    ready: int = config["ready_fd"]
+    world_fds = [ready, config["api_fd"], config["pages_fd"]]
     image_service = None
-    if settings := order["image_settings"]:  # Started before the namespaces cut off the network.
-        image_service, order["images_fd"] = service.start(ImageSettings(**settings), world_fds)
-        world_fds.append(order["images_fd"])
+    if settings := config["image_settings"]:  # Started before the namespaces cut off the network.
+        image_service, config["images_fd"] = service.start(ImageSettings(**settings), world_fds)
+        world_fds.append(config["images_fd"])
     try:
         home.lock_alive()
         if launcher_is_gone(ready):  # It was interrupted before it could find this process by the lock.
@@ -61,13 +61,13 @@ def main() -> None:
     except WorldError as error:
         report_startup(ready, error=str(error), kind="other")
         sys.exit(1)
-    order["supervisor_pid"] = os.getpid()
-    life_read, life_write = os.pipe()
+    config["supervisor_pid"] = os.getpid()
+    lifeline_read, lifeline_write = os.pipe()
     world = os.fork()
     if world == 0:
-        os.close(life_write)
-        _become_world(order, life_read)
-    os.close(life_read)
+        os.close(lifeline_write)
+        _become_world(config, lifeline_read)
+    os.close(lifeline_read)
     os.write(2, f"supervisor {os.getpid()}, world {world}\n".encode())
     for fd in world_fds:
         os.close(fd)
@@ -78,13 +78,13 @@ def main() -> None:
 
 
 def _enter(uid: int, gid: int) -> None:
-    """New namespaces; a user namespace too where this process is not allowed to do without."""
+    """Enters new namespaces, including a user namespace unless this process can do without one."""
     if uid == 0:
         try:
             sc.unshare(_NAMESPACES)
             return
         except PermissionError:
-            pass  # root of a container without CAP_SYS_ADMIN: as an ordinary user, then
+            pass  # root of a container without CAP_SYS_ADMIN: continue like an ordinary user
     sc.unshare(sc.CLONE_NEWUSER | _NAMESPACES)
     Path("/proc/self/setgroups").write_text("deny")
     Path("/proc/self/uid_map").write_text(f"0 {uid} 1")

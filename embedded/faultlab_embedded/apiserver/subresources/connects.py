@@ -1,7 +1,7 @@
-"""pods/exec, pods/attach and pods/portforward: requests that become connections.
+"""pods/exec, pods/attach and pods/portforward: requests that upgrade their connection.
 
-Clients ask for WebSocket or for SPDY, and are refused, as far as possible, while the answer can still be a
-Status.
+Clients request WebSocket or SPDY. As far as possible, errors are raised before the upgrade, while the
+response can still be a Status.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from faultlab_kube.remote.channels import Channel, ChannelWire, Wire
 
 SUBRESOURCES = ("exec", "attach", "portforward")
 MAX_CONNECTIONS = 256
-"""Open at a time; one more gets 429."""
+"""The limit on concurrent connections. Further requests get 429."""
 MAX_PORTS = 64
 CLOSE_WITHIN_S = 3.0
 SPDY = "SPDY/3.1"
@@ -71,14 +71,16 @@ async def _talk(request: web.Request, target: Target, container: Container) -> w
     query = request.query
     terminal, stdin = flag(query, "tty"), flag(query, "stdin")
     command = query.getall("command", [])
-    wanted = [
+    requested = [
         channel for channel in (Channel.STDIN, Channel.STDOUT, Channel.STDERR) if _asked(request, channel)
     ]
-    if not wanted:
+    if not requested:
         raise BadRequest("you must specify at least 1 of stdin, stdout, stderr")
     if target.subresource == "exec" and not command:
         raise BadRequest("you must specify at least one command for the container")
-    response, wire = await _wire(request, [*wanted, Channel.ERROR, *([Channel.RESIZE] if terminal else [])])
+    response, wire = await _wire(
+        request, [*requested, Channel.ERROR, *([Channel.RESIZE] if terminal else [])]
+    )
     if wire is None:
         return response
     try:
@@ -95,24 +97,27 @@ async def _talk(request: web.Request, target: Target, container: Container) -> w
 
 
 def _asked(request: web.Request, channel: Channel) -> bool:
-    """Whether the client wants a stream; a terminal has one output."""
+    """Returns whether the client requested a stream. With a terminal, stderr is merged into stdout."""
     if channel is Channel.STDERR and flag(request.query, "tty"):
         return False
     return flag(request.query, channel.name.lower())
 
 
 async def _wire(request: web.Request, streams: Sequence[Channel]) -> tuple[web.StreamResponse, Wire | None]:
-    """The answer to the request and the client behind it; None where it did not open its streams."""
+    """Upgrades the connection, and returns the response and the wire to the client.
+
+    The wire is None if a SPDY client did not open its streams.
+    """
     if _wants(request, "websocket"):
         socket = await _socket(request, (channels.V5, channels.V4, channels.V1), optional=True)
         wire = ChannelWire(socket, streams)
-        # Clients in browsers wait for this before they let anybody type.
+        # Browser clients wait for this message before they accept input.
         await wire.send(Channel.STDOUT if Channel.STDOUT in streams else Channel.ERROR, b"")
         return socket, wire
     response, multiplexer = await _spdy(request, (channels.V4,))
-    spoken = SpdyWire(multiplexer)
-    if await spoken.open(streams):
-        return response, spoken
+    spdy_wire = SpdyWire(multiplexer)
+    if await spdy_wire.open(streams):
+        return response, spdy_wire
     with contextlib.suppress(ConnectionError):
         await multiplexer.close()
     return response, None
@@ -130,7 +135,9 @@ async def _forward(request: web.Request, pod: Pod) -> web.StreamResponse:
         socket = await _socket(request, (TUNNEL,))
         await SpdyForwarder(Multiplexer(WebSocketDuplex(socket)), pod).run()
         return socket
-    ports = [port for value in request.query.getall("ports", []) for port in value.split(",")]
+    ports: list[str] = []
+    for value in request.query.getall("ports", []):
+        ports += value.split(",")
     if not ports or len(ports) > MAX_PORTS or not all(map(is_port, ports)):
         raise BadRequest(f'query parameter "ports" must name 1 to {MAX_PORTS} ports: ?ports=80,443')
     socket = await _socket(request, (channels.V4,), optional=True)
@@ -147,21 +154,26 @@ def _wants(request: web.Request, protocol: str) -> bool:
 
 
 def _offered(request: web.Request, header: str) -> list[str]:
-    """Protocols that the client speaks, the one that it likes best first."""
-    values = request.headers.getall(header, [])
-    return [name.strip() for value in values for name in value.split(",") if name.strip()]
+    """Returns the protocols that the client lists in a header, in its order of preference."""
+    protocols: list[str] = []
+    for value in request.headers.getall(header, []):
+        protocols += [name.strip() for name in value.split(",") if name.strip()]
+    return protocols
 
 
 def _agreed(request: web.Request, header: str, served: Sequence[str]) -> str | None:
-    """The protocol to speak; None where the client named none. Raises Forbidden where it speaks others."""
+    """Returns the client's first protocol that is in `served`, or None if it offered none.
+
+    Raises Forbidden if it offered only other protocols.
+    """
     offered = _offered(request, header)
-    found = next((name for name in offered if name in served), None)
-    if offered and found is None:
+    protocol = next((name for name in offered if name in served), None)
+    if offered and protocol is None:
         raise Forbidden(
             "unable to upgrade: unable to negotiate protocol: "
             f"client supports {', '.join(offered)}; server accepts {', '.join(served)}"
         )
-    return found
+    return protocol
 
 
 async def _socket(

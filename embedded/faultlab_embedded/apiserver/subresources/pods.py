@@ -1,4 +1,4 @@
-"""Pods' own subresources: logs and eviction."""
+"""The pod subresources `log` and `eviction`."""
 
 from __future__ import annotations
 
@@ -40,8 +40,8 @@ class Pods:
         query = request.query
         pod = self._registry.get("pods", target.namespace, target.name or "")
         container = container_of(pod, query.get("container") or None)
-        left = integer(query, "limitBytes", least=1)
-        pieces = self._backend.logs(
+        limit_bytes = integer(query, "limitBytes", least=1)
+        chunks = self._backend.logs(
             pod["metadata"]["namespace"],
             pod["metadata"]["name"],
             container,
@@ -54,7 +54,7 @@ class Pods:
         response = web.StreamResponse(
             headers={"Content-Type": "text/plain", "Cache-Control": "no-cache, private"}
         )
-        await pump(request, response, pieces if left is None else _limited(pieces, left))
+        await pump(request, response, chunks if limit_bytes is None else _limited(chunks, limit_bytes))
         return response
 
     async def _evict(self, request: web.Request, target: Target) -> web.Response:
@@ -64,7 +64,7 @@ class Pods:
         if (body.get("metadata") or {}).get("name", name) != name:
             raise BadRequest("name in URL does not match name in Eviction object")
         write, options = write_of(request), _delete_options(body.get("deleteOptions") or {})
-        # A trial first: an eviction that fails its preconditions must take nothing from a budget.
+        # A dry run comes first, so that an eviction that fails its preconditions does not use up the budget.
         self._registry.remove("pods", target.namespace, name, replace(options, dry_run=True), write)
         dry_run = write.dry_run or options.dry_run
         phase = (pod.get("status") or {}).get("phase")
@@ -79,7 +79,7 @@ class Pods:
         )
 
     def _check_budget(self, pod: Object, *, dry_run: bool) -> None:
-        """Refuse what the pod's disruption budget does not allow, and count what it does."""
+        """Raises if the pod's disruption budget forbids evicting it, and otherwise charges the budget."""
         meta = pod["metadata"]
         budgets = [
             budget
@@ -101,10 +101,10 @@ class Pods:
             return
         allowed = int(status.get("disruptionsAllowed", 0))
         if allowed < 1:
-            why = f"The disruption budget {name} needs {desired} healthy pods and has {healthy} currently"
+            message = f"The disruption budget {name} needs {desired} healthy pods and has {healthy} currently"
             raise TooManyRequests(
                 "Cannot evict pod as it would violate the pod's disruption budget.",
-                details={"causes": [{"reason": "DisruptionBudget", "message": why}]},
+                details={"causes": [{"reason": "DisruptionBudget", "message": message}]},
             )
         if not dry_run:
             patch = {"status": {"disruptionsAllowed": allowed - 1}}
@@ -122,7 +122,10 @@ def _delete_options(options: Object) -> DeleteOptions:
 
 
 def _disrupted(pod: Object) -> Object:
-    """The pod with the condition by which a Job's podFailurePolicy tells an eviction from a failure."""
+    """Returns the pod with the DisruptionTarget condition.
+
+    A Job's podFailurePolicy uses the condition to tell an eviction from a failure.
+    """
     target = {
         "type": "DisruptionTarget",
         "status": "True",
@@ -130,30 +133,39 @@ def _disrupted(pod: Object) -> Object:
         "message": "Eviction API: evicting",
         "lastTransitionTime": now_rfc3339(),
     }
-    others = [each for each in pod["status"].get("conditions") or () if each["type"] != target["type"]]
+    others = [
+        condition
+        for condition in pod["status"].get("conditions") or ()
+        if condition["type"] != target["type"]
+    ]
     return {**pod, "status": {**pod["status"], "conditions": [*others, target]}}
 
 
 def container_of(pod: Object, wanted: str | None) -> str:
-    """The container that is meant; BadRequest where the pod has no such, or several and none is
-    named."""
+    """Returns the name of the requested container, or of the pod's only container if none is requested.
+
+    Raises BadRequest if the pod has no such container, or has several and none is named.
+    """
     spec, name = pod["spec"], pod["metadata"]["name"]
-    main = [container["name"] for container in spec["containers"]]
-    initial = [container["name"] for container in spec.get("initContainers") or []]
+    app_names = [container["name"] for container in spec["containers"]]
+    init_names = [container["name"] for container in spec.get("initContainers") or []]
     if wanted is None:
-        if len(main) == 1:
-            return str(main[0])
+        if len(app_names) == 1:
+            return str(app_names[0])
         raise BadRequest(
-            f"a container name must be specified for pod {name}, choose one of: [{' '.join(main)}]"
-            + (f" or one of the init containers: [{' '.join(initial)}]" if initial else "")
+            f"a container name must be specified for pod {name}, choose one of: [{' '.join(app_names)}]"
+            + (f" or one of the init containers: [{' '.join(init_names)}]" if init_names else "")
         )
-    if wanted not in main + initial:
+    if wanted not in app_names + init_names:
         raise BadRequest(f"container {wanted} is not valid for pod {name}")
     return wanted
 
 
 def _since(query: Mapping[str, str]) -> datetime | None:
-    """The moment before which lines are left out. Raises BadRequest where it is none, or given twice."""
+    """Returns the time from `sinceSeconds` or `sinceTime` at which the log starts, or None for the whole log.
+
+    Raises BadRequest if a value is invalid or both are given.
+    """
     seconds, text = integer(query, "sinceSeconds", least=1), query.get("sinceTime", "")
     if seconds is not None and text:
         raise BadRequest("at most one of `sinceTime` or `sinceSeconds` may be specified")
@@ -171,11 +183,11 @@ def _since(query: Mapping[str, str]) -> datetime | None:
 
 
 async def _limited(pieces: AsyncIterator[bytes], left: int) -> AsyncIterator[bytes]:
-    """The first `left` bytes."""
+    """Yields the first `remaining` bytes of the chunks, then closes their iterator."""
     try:
-        async for piece in pieces:
-            yield piece[:left]
-            left -= len(piece)
+        async for chunk in pieces:
+            yield chunk[:left]
+            left -= len(chunk)
             if left <= 0:
                 return
     finally:

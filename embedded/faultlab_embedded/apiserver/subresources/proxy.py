@@ -1,7 +1,7 @@
-"""pods/proxy and services/proxy: HTTP to a pod, dialled from where the pods' network is.
+"""pods/proxy and services/proxy: forwards HTTP requests to a pod, from inside the pod network.
 
-Bodies stream in both directions; the pod's response is passed on unchanged (kube-apiserver rewrites links in
-HTML, this one does not: pages behind it use relative links).
+Bodies stream in both directions, and the pod's response is passed on unchanged. Unlike kube-apiserver, this
+proxy does not rewrite links in HTML, so pages behind it must use relative links.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
+from typing import Any
 
 import aiohttp
 from aiohttp import web
@@ -49,7 +50,7 @@ class Address:
 
 
 def parse_address(text: str) -> Address:
-    """Raises BadRequest for more than three parts or an unknown scheme."""
+    """Parses the name in a proxy path. Raises BadRequest for more than three parts or an unknown scheme."""
     parts = text.split(":")
     if len(parts) == 1:
         return Address("http", parts[0], "")
@@ -69,7 +70,7 @@ class Proxy:
         self._client: aiohttp.ClientSession | None = None
 
     async def session(self, _: web.Application) -> AsyncIterator[None]:
-        """The client's lifetime, for `cleanup_ctx`."""
+        """Keeps the HTTP client session open while the application runs. Registered with `cleanup_ctx`."""
         connector = aiohttp.TCPConnector(limit=MAX_CONNECTIONS)
         timeout = aiohttp.ClientTimeout(total=None, connect=CONNECT_TIMEOUT_S)
         async with aiohttp.ClientSession(
@@ -78,7 +79,7 @@ class Proxy:
             yield
 
     async def handle(self, request: web.Request, target: Target) -> web.StreamResponse:
-        """Forward one request and stream the answer back."""
+        """Forwards one request and streams the response back."""
         if request.headers.get("Upgrade"):
             raise MethodNotAllowed("this proxy does not upgrade connections (no WebSocket)")
         address = parse_address(target.name or "")
@@ -87,16 +88,19 @@ class Proxy:
         else:
             base = self._service(target.namespace or "default", address)
         if not target.rest:
-            # So that relative links in a page resolve below it.
+            # Redirect to the trailing slash, so that relative links in a page resolve below it.
             raise web.HTTPMovedPermanently(f"{request.rel_url.raw_path.rstrip('/')}/{_query(request)}")
-        # The path as it came, with its escapes.
+        # Take the rest from the raw path, to keep its escapes.
         marker = "/proxy"
         raw = request.rel_url.raw_path
         rest = raw[raw.index(marker, raw.index(f"/{target.resource.plural}/")) + len(marker) :]
         return await self._forward(request, base + rest)
 
     async def pass_on(self, request: web.Request, namespace: str, pod: str) -> web.StreamResponse:
-        """Forward one request, with its path as it is, to `NAME:PORT`. Raises as `handle`."""
+        """Forwards one request with its path unchanged to `pod`, given as `NAME:PORT`.
+
+        Raises like `handle`.
+        """
         return await self._forward(
             request, self._pod(namespace, parse_address(pod)) + request.rel_url.raw_path
         )
@@ -104,40 +108,46 @@ class Proxy:
     def _pod(self, namespace: str, address: Address) -> str:
         pod = self._registry.get("pods", namespace, address.name)
         port = address.port
-        ports = [port for each in lasting_containers(pod["spec"]) for port in each.get("ports") or ()]
+        ports: list[dict[str, Any]] = []
+        for container in lasting_containers(pod["spec"]):
+            ports += container.get("ports") or ()
         if not port:
             port = str(ports[0]["containerPort"]) if ports else "80"
         elif not port.isdigit():
-            named = [entry["containerPort"] for entry in ports if entry.get("name") == port]
+            named = [declared["containerPort"] for declared in ports if declared.get("name") == port]
             if not named:
                 raise BadRequest(f"pod {address.name} has no port named {port!r}")
             port = str(named[0])
         return self._base(namespace, address.name, port)
 
     def _service(self, namespace: str, address: Address) -> str:
+        """Returns the base URL of a ready pod behind the service port.
+
+        Raises ServiceUnavailable if there is none.
+        """
         service = self._registry.get("services", namespace, address.name)
         ports = service["spec"].get("ports") or []
-        wanted = [
-            entry
-            for entry in ports
-            if not address.port or address.port in (entry.get("name"), str(entry["port"]))
+        matching_ports = [
+            service_port
+            for service_port in ports
+            if not address.port or address.port in (service_port.get("name"), str(service_port["port"]))
         ]
-        if not wanted:
+        if not matching_ports:
             raise ServiceUnavailable(
                 f'no endpoints available for service "{address.name}": it has no such port'
             )
-        name = wanted[0].get("name", "")
+        name = matching_ports[0].get("name", "")
         endpoints = self._registry.find("endpoints", namespace, address.name)
         for subset in (endpoints.decode().get("subsets") or []) if endpoints else ():
             for port in subset.get("ports") or ():
                 for ready in subset.get("addresses") or ():
-                    about = ready.get("targetRef") or {}
-                    if port.get("name", "") == name and about.get("kind") == "Pod":
-                        return self._base(namespace, about["name"], port["port"])
+                    target_ref = ready.get("targetRef") or {}
+                    if port.get("name", "") == name and target_ref.get("kind") == "Pod":
+                        return self._base(namespace, target_ref["name"], port["port"])
         raise ServiceUnavailable(f'no endpoints available for service "{address.name}"')
 
     def _base(self, namespace: str, pod: str, port: str | int) -> str:
-        """The URL of a pod's port. Raises what the node says of a pod that does not run."""
+        """Returns the URL of a pod's port. Raises the node's error if the pod is not running."""
         host = self._backend.address(namespace, pod)
         return f"http://{f'[{host}]' if ':' in host else host}:{port}"
 
@@ -154,19 +164,19 @@ class Proxy:
         url = address + _query(request)
         body = request.content if request.body_exists else None
         try:
-            answer = await self._client.request(
+            upstream = await self._client.request(
                 request.method, URL(url, encoded=True), headers=headers, data=body, allow_redirects=False
             )
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise ServiceUnavailable(
                 f"error trying to reach service: {error or type(error).__name__}"
             ) from error
-        async with answer:
-            return await _stream(request, answer)
+        async with upstream:
+            return await _stream(request, upstream)
 
 
 def _query(request: web.Request) -> str:
-    """The query as it came, with its escapes and its question mark."""
+    """Returns the raw query string with its question mark, or "" if there is none."""
     raw = request.rel_url.raw_query_string
     return f"?{raw}" if raw else ""
 

@@ -30,23 +30,23 @@ class Scales:
         self._registry = registry
 
     async def handle(self, request: web.Request, target: Target) -> web.Response:
-        want = accepted(request)
+        response_format = accepted(request)
         name = target.name or ""
         current = scale_of(target.resource, self._registry.get(target.resource.key, target.namespace, name))
         if request.method == "GET":
-            return reply_object(current, as_yaml=want.yaml)
+            return reply_object(current, as_yaml=response_format.yaml)
         if request.method == "PUT":
-            wanted = await read_body(request, expected="Scale")
+            desired = await read_body(request, expected="Scale")
         elif request.method == "PATCH":
-            wanted = (await read_change(request, target.resource))(current)
+            desired = (await read_change(request, target.resource))(current)
         else:
             raise MethodNotAllowed
-        if wrong := type_error(wanted, schema_of("autoscaling", "v1", "Scale") or {}):
+        if problem := type_error(desired, schema_of("autoscaling", "v1", "Scale") or {}):
             if request.method == "PATCH":
-                raise PatchFailed.making(wanted, wrong)
-            raise Undecodable("Scale", "v1", "Scale", wrong)
-        replicas = _replicas(wanted, name)
-        version = (wanted.get("metadata") or {}).get("resourceVersion")
+                raise PatchFailed.making(desired, problem)
+            raise Undecodable("Scale", "v1", "Scale", problem)
+        replicas = _replicas(desired, name)
+        version = (desired.get("metadata") or {}).get("resourceVersion")
         paths = _paths(target.resource)
 
         def change(obj: Object) -> Object:
@@ -57,22 +57,22 @@ class Scales:
         scaled = self._registry.modify(
             target.resource.key, target.namespace, name, change, None, write_of(request)
         )
-        return reply_object(scale_of(target.resource, scaled), as_yaml=want.yaml)
+        return reply_object(scale_of(target.resource, scaled), as_yaml=response_format.yaml)
 
 
 def scale_of(resource: Resource, obj: Object) -> Object:
-    """The Scale of an object."""
+    """Builds the Scale object of a scalable object."""
     paths, meta = _paths(resource), obj["metadata"]
     selector = _selector(_get(obj, paths.selector) if paths.selector else _get(obj, "spec.selector"))
     status: Object = {"replicas": _get(obj, paths.status_replicas) or 0}
     if selector:
         status["selector"] = selector
-    kept = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
+    metadata_keys = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
     return {
         "kind": "Scale",
         "apiVersion": "autoscaling/v1",
-        "metadata": {key: meta[key] for key in kept if key in meta},
-        # None is left out, as kube-apiserver does it.
+        "metadata": {key: meta[key] for key in metadata_keys if key in meta},
+        # Zero replicas are omitted, as in kube-apiserver.
         "spec": {"replicas": replicas} if (replicas := _get(obj, paths.spec_replicas)) else {},
         "status": status,
     }
@@ -84,6 +84,7 @@ def _paths(resource: Resource) -> ScalePaths:
 
 
 def _replicas(scale: Object, name: str) -> int:
+    """Returns a Scale's desired replicas. Raises Invalid if the number is negative."""
     replicas = int((scale.get("spec") or {}).get("replicas") or 0)
     if replicas < 0:
         error = FieldError.invalid("spec.replicas", replicas, "must be greater than or equal to 0")
@@ -92,25 +93,25 @@ def _replicas(scale: Object, name: str) -> int:
 
 
 def _get(obj: Any, path: str) -> Any:
-    for part in path.split("."):
-        obj = obj.get(part) if isinstance(obj, dict) else None
+    for key in path.split("."):
+        obj = obj.get(key) if isinstance(obj, dict) else None
     return obj
 
 
 def _set(obj: Object, path: str, value: int) -> Object:
     *parents, last = path.split(".")
     inner = obj
-    for part in parents:
-        inner = inner.setdefault(part, {})
+    for key in parents:
+        inner = inner.setdefault(key, {})
     inner[last] = value
     return obj
 
 
 def _selector(value: Any) -> str:
-    """A selector as text; CRDs store theirs as text already."""
+    """Formats a label selector as text. Custom resources already store theirs as text."""
     if not isinstance(value, dict):
         return str(value or "")
-    terms = [f"{key}={wanted}" for key, wanted in sorted((value.get("matchLabels") or {}).items())]
+    terms = [f"{key}={label_value}" for key, label_value in sorted((value.get("matchLabels") or {}).items())]
     for expression in value.get("matchExpressions") or ():
         key, operator = expression["key"], expression["operator"]
         if operator in ("In", "NotIn"):

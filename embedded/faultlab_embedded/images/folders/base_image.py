@@ -13,17 +13,19 @@ _OF_DEBIAN = {
     "/usr/local": "bin etc games include lib man sbin share/ca-certificates src",
     "/var": "backups cache lib local lock log mail opt run spool tmp",
 }
-"""By parent. Alpine and Ubuntu have nearly the same."""
+"""Debian's standard directories, by parent. Alpine and Ubuntu have nearly the same."""
 
 
 def directories(python: str) -> list[str]:
     """Returns the directories of the image `python` with this tag, without their parents."""
-    found = [f"{parent}/{name}" for parent, names in _OF_DEBIAN.items() for name in names.split()]
-    return [*found, *of_environment("/usr/local", python)]
+    system_directories: list[str] = []
+    for parent, names in _OF_DEBIAN.items():
+        system_directories += [f"{parent}/{name}" for name in names.split()]
+    return [*system_directories, *of_environment("/usr/local", python)]
 
 
 def of_environment(prefix: str, python: str) -> list[str]:
     """Returns the directories of a Python installation or a virtual environment."""
-    named = re.match(r"\d+\.\d+", python)
-    version = named[0] if named else f"{sys.version_info.major}.{sys.version_info.minor}"
+    match = re.match(r"\d+\.\d+", python)
+    version = match[0] if match else f"{sys.version_info.major}.{sys.version_info.minor}"
     return [f"{prefix}/bin", f"{prefix}/include", f"{prefix}/lib/python{version}/site-packages"]

@@ -27,7 +27,7 @@ _MAX_SKIPPED_SHOWN = 8
 
 @dataclass(frozen=True)
 class Built:
-    """An image, and its place in the cache."""
+    """An image that is built from a folder, and its locations in the cache."""
 
     name: str
     folder: Folder
@@ -37,26 +37,38 @@ class Built:
 
     @property
     def interpreter(self) -> str:
-        """Not a link in a virtual environment, which may be the lab's and may go away."""
+        """The real path of the Python interpreter.
+
+        A virtual environment's link may be the lab's, and may vanish.
+        """
         return os.path.realpath(self.python.executable())
 
     @property
     def code(self) -> Path:
+        """The cache directory of the image's files."""
         return self.cache / CODE / _key(files.fingerprint(self.stage.files))
 
     @cached_property
     def packages(self) -> Path:
-        """Packages from one index never stand in for those from another."""
+        """The cache directory of the image's virtual environment.
+
+        The key includes the indexes, so that packages from one index never substitute for those from another.
+        """
         installs = [
-            (each.arguments, files.fingerprint(each.files, each.directory), each.variables, *each.uninstalls)
-            for each in self.stage.installs
+            (
+                install.arguments,
+                files.fingerprint(install.files, install.directory),
+                install.variables,
+                *install.uninstalls,
+            )
+            for install in self.stage.installs
         ]
         sources = _machine_sources(self.folder) if installs else []
         return self.cache / PACKAGES / _key([self.interpreter, self.python.build.version, installs, sources])
 
     @property
     def entries(self) -> list[Path]:
-        """All that it needs of the cache."""
+        """All cache directories that the image needs."""
         return [
             self.code,
             self.packages,
@@ -68,11 +80,15 @@ class Built:
         user, uid = stage.account
         env = {"LANG": "C.UTF-8", "PYTHON_VERSION": dotted(self.python.build.version), "HOME": stage.home}
         env |= stage.env
-        added = [each for each in env.pop("PATH").split(":") if each not in ("", *STANDARD_PATH.split(":"))]
+        extra_path = [
+            directory
+            for directory in env.pop("PATH").split(":")
+            if directory not in ("", *STANDARD_PATH.split(":"))
+        ]
         omissions = f"{self.name} was built without {_skipped(self.name, stage)}" if stage.skipped else ""
         return Image(
             pattern=self.name,
-            path=(f"{environment}/bin", *added),
+            path=(f"{environment}/bin", *extra_path),
             keep_visible=(environment, str(Path(self.interpreter).parent.parent)),
             command=stage.command,
             env=env,
@@ -91,7 +107,10 @@ class Built:
 
 
 def build(settings: ImageSettings, name: str, folder: Folder, progress: Progress = no_progress) -> Built:
-    """Adds to the cache what it lacks; `progress` is called only if that takes time. Raises ImageError."""
+    """Builds a folder's image, adding what is missing to the cache. Raises ImageError.
+
+    `progress` is called only for steps that take time.
+    """
     stage = _read(name, folder)
     resolver = _resolver(settings)
     python = resolver.resolve(_python_image(stage), progress)
@@ -99,18 +118,19 @@ def build(settings: ImageSettings, name: str, folder: Folder, progress: Progress
     if stage.installs and not built.packages.exists() and not packages.can_install(built.interpreter):
         built = replace(built, python=_with_pip(settings, built, progress))
     installs = [
-        each._replace(variables={**folder.pip_variables, **each.variables}) for each in stage.installs
+        pip_install._replace(variables={**folder.pip_variables, **pip_install.variables})
+        for pip_install in stage.installs
     ]
     install = partial(packages.install, built.interpreter, installs, progress)
     try:
-        for each in installs:
-            logins.check(each)
+        for pip_install in installs:
+            logins.check(pip_install)
         resolver.cache.fill(built.packages, install, progress)
         resolver.cache.fill(built.code, lambda staging, _: files.write(stage.files, staging))
     except (ImageError, OSError, ValueError) as error:
         variables = stage.variables | folder.pip_variables | folder.build_args
-        own_indexes = [address for _, address in _machine_sources(folder)]
-        problem = logins.hide(str(error), installs, variables, own_indexes)
+        machine_indexes = [address for _, address in _machine_sources(folder)]
+        problem = logins.hide(str(error), installs, variables, machine_indexes)
         # A package that is built from source may need what apt-get would have installed.
         hint = f" (left out of its Dockerfile: {_skipped(name, stage)})" if stage.skipped else ""
         raise ImageError(f"cannot build {name} from {folder.path}: {problem}{hint}") from None
@@ -136,9 +156,11 @@ def _read(name: str, folder: Folder) -> Stage:
 
 
 def _resolver(settings: ImageSettings) -> Resolver:
-    """The lab's own interpreter is a candidate too: pipx and uv do not put it on the PATH."""
-    own = os.path.dirname(os.path.realpath(sys.executable))
-    return Resolver(replace(settings, search_path=os.pathsep.join((own, settings.search_path))))
+    """Returns a resolver that also finds the lab's own interpreter, which pipx and uv leave off the PATH."""
+    interpreter_directory = os.path.dirname(os.path.realpath(sys.executable))
+    return Resolver(
+        replace(settings, search_path=os.pathsep.join((interpreter_directory, settings.search_path)))
+    )
 
 
 def _python_image(stage: Stage) -> str:
@@ -157,6 +179,7 @@ def _with_pip(settings: ImageSettings, built: Built, progress: Progress) -> Reso
 
 
 def _skipped(name: str, stage: Stage) -> str:
+    """Lists the skipped parts of the Dockerfile in one line, up to _MAX_SKIPPED_SHOWN of them."""
     shown, rest = stage.skipped[:_MAX_SKIPPED_SHOWN], stage.skipped[_MAX_SKIPPED_SHOWN:]
     more = [f"and {len(rest)} more, which `faultlab images pull {name}` lists"] if rest else []
     return "; ".join([*shown, *more])

@@ -27,11 +27,11 @@ _TO_PIP_CONF = re.compile(r"""(>>?)\s*("?[^\s>]*/pip\.conf"?)(?=\s*(?:<<\S+)?$)"
 _AFFECTS_THE_REST = re.compile(r"(?<![\w-])(?:cd\s|exit(?:\s+0)?$)")
 _EXTRA_INDEX = re.compile(r"""\s--extra-index-url[=\s]+("?)\$\{?(\w+)\}?\1(?!\S)""")
 _WITHOUT_EFFECT = ("set", "true", "echo", "ls", "chown", "chgrp", "groupadd", "addgroup")
-"""A container has one user, who owns all its files."""
+"""Commands that change nothing here. A container has one user, who owns all its files."""
 
 
 def run(shell: Shell, script: str) -> list[str]:
-    """Applies a shell script, and returns the beginnings of the commands that it had to skip.
+    """Applies a shell script to the stage. Returns a short summary of each command that it had to skip.
 
     Raises OSError and ValueError.
     """
@@ -53,12 +53,12 @@ def run(shell: Shell, script: str) -> list[str]:
                 skipped.append(summary)
             elif change > 0:
                 skipped.append(summary := summary.split()[0])
-            known = len(stage.doubts)
+            earlier_hint_count = len(stage.doubts)
             _leave_out(shell, inner, summary)
             # Without this, a line that ends in a conditional choice of index would pass.
             stage.installs[first_install:] = [
-                each._replace(doubts=(*each.doubts, *stage.doubts[known:]))
-                for each in stage.installs[first_install:]
+                install._replace(doubts=(*install.doubts, *stage.doubts[earlier_hint_count:]))
+                for install in stage.installs[first_install:]
             ]
             is_rest_conditional |= bool(_AFFECTS_THE_REST.search(inner))
         depth = max(0, depth + change)
@@ -66,14 +66,17 @@ def run(shell: Shell, script: str) -> list[str]:
 
 
 def _leave_out(shell: Shell, command: str, summary: str) -> None:
+    """Records what a skipped command may have changed: the package index, variables and directories."""
     doubts.note_skipped(shell, command, summary)
     shell.unknown_variables.update(re.findall(r"(?:^|export\s|\)\s)\s*(\w+)=", command))
     _note_directories(shell, command)
 
 
 def _beginning(command: str) -> str:
-    """Returns the program and its subcommand or script. Any other word may be a password, and this text
-    goes into the pod's status and the verdict."""
+    """Summarizes a command as its program and its subcommand or script.
+
+    Any other word may be a password, and this text goes into the pod's status and the verdict.
+    """
     program, second, *_ = (*command.split(), "")
     if _ASSIGNMENT.match(program):
         return program.partition("=")[0][:40]
@@ -95,7 +98,7 @@ def _words(shell: Shell, command: str) -> list[str] | None:
 
 
 def _apply(shell: Shell, command: str) -> bool:
-    """Returns whether the command was understood."""
+    """Applies one simple command to the stage, and returns whether it was understood."""
     if redirection := _TO_PIP_CONF.search(command):
         return _write_pip_conf(shell, command, redirection)
     if "pip" in command:
@@ -129,13 +132,13 @@ def _without_empty_extra_indexes(shell: Shell, command: str) -> str:
 def _apply_program(shell: Shell, words: Sequence[str]) -> bool:
     """Applies a program with its arguments, and returns whether it was understood."""
     stage, program = shell.stage, posixpath.basename(words[0])
-    arguments = [each for each in words[1:] if each]
+    arguments = [word for word in words[1:] if word]
     line = " ".join([program, *arguments, ""])
     if pip := _PIP.match(line):
         return _apply_pip(shell, words, subcommand=pip[2], by_uv=bool(pip[1]))
     if venv := _VENV.match(line):
-        own_words = len(venv[0].split()) - 1  # Such as `-m venv`, which follow the program.
-        return _make_environment(shell, _operands(arguments[own_words:]))
+        subcommand_length = len(venv[0].split()) - 1  # Such as `-m venv`, which follow the program.
+        return _make_environment(shell, _operands(arguments[subcommand_length:]))
     operands = _operands(arguments)
     if program == "cd" and operands:
         shell.directory = shell.path(operands[0])
@@ -154,11 +157,11 @@ def _apply_program(shell: Shell, words: Sequence[str]) -> bool:
 
 
 def _operands(arguments: Sequence[str]) -> list[str]:
-    return [each for each in arguments if not each.startswith("-")]
+    return [argument for argument in arguments if not argument.startswith("-")]
 
 
 def _apply_pip(shell: Shell, words: Sequence[str], *, subcommand: str, by_uv: bool) -> bool:
-    """Returns whether the command was understood."""
+    """Applies a pip or `uv pip` command, and returns whether it was understood."""
     if subcommand not in words:
         return False
     arguments = words[words.index(subcommand) + 1 :]
@@ -183,7 +186,7 @@ def _make_environment(shell: Shell, operands: Sequence[str]) -> bool:
 
 def _new_directories(shell: Shell, arguments: Sequence[str]) -> list[str]:
     """Returns the operands of `mkdir` or `install -d`, with `a/{b,c}` expanded."""
-    paths = []
+    paths: list[str] = []
     for before, word in zip(["", *arguments], arguments, strict=False):
         if word.startswith("-") or re.fullmatch(r"-p?[mog]|--(mode|owner|group)", before):
             continue
@@ -195,7 +198,10 @@ def _new_directories(shell: Shell, arguments: Sequence[str]) -> list[str]:
 
 
 def _note_directories(shell: Shell, command: str) -> None:
-    """A `mkdir` that is left out, as in `mkdir /data || true`, still decides where COPY puts a file."""
+    """Records the directories of a skipped `mkdir`, as in `mkdir /data || true`.
+
+    They decide where COPY puts a file.
+    """
     for arguments in re.findall(r"\bmkdir\s([^|<>)]*)", command):
         with suppress(ValueError):
             for path in _new_directories(shell, dockerfile.words(arguments, shell.variables)):
@@ -203,6 +209,7 @@ def _note_directories(shell: Shell, command: str) -> None:
 
 
 def _chmod(shell: Shell, mode: str, patterns: Sequence[str]) -> None:
+    """Marks the matching files as executable if `mode` does so. Other modes are ignored."""
     if not re.search(r"[+=][rw]*x|^\d?[1357]\d\d$", mode):
         return
     for pattern in patterns:
@@ -212,8 +219,11 @@ def _chmod(shell: Shell, mode: str, patterns: Sequence[str]) -> None:
 
 
 def _add_user(shell: Shell, arguments: Sequence[str], line: str) -> None:
-    """The name may be anywhere among the options, so every word gets the number and a home: USER and COPY
-    pick one."""
+    """Applies `useradd` or `adduser`.
+
+    The user's name may be anywhere among the options, so every word gets the uid and a home directory. USER
+    and COPY later pick the right one.
+    """
     uid = re.search(r" (?:-[a-zA-Z]*u|--uid)[ =]?(\d{1,9}) ", line)
     for name in arguments:
         shell.stage.uids.setdefault(name, int(uid[1]) if uid else FIRST_UID)
@@ -222,21 +232,23 @@ def _add_user(shell: Shell, arguments: Sequence[str], line: str) -> None:
     else:
         makes_home = not re.search(r" (-[a-zA-Z]*H[a-zA-Z]*|--no-create-home) ", line)
     if makes_home:
-        named = re.search(r" (?:-[a-zA-Z]*[dh]|--home(?:-dir)?)[ =](/\S*)", line)
-        for home in [named[1]] if named else [f"/home/{name}" for name in arguments]:
+        home_option = re.search(r" (?:-[a-zA-Z]*[dh]|--home(?:-dir)?)[ =](/\S*)", line)
+        for home in [home_option[1]] if home_option else [f"/home/{name}" for name in arguments]:
             shell.stage.add_directory(shell.path(home))
 
 
 def _configure_pip(shell: Shell, arguments: Sequence[str]) -> bool:
-    """Applies `pip config set`."""
+    """Applies `pip config set`, and returns whether the command was understood."""
     scopes = {"--global": "/etc/pip.conf", "--site": "/usr/local/pip.conf"}
-    words = [each for each in arguments if each not in (*scopes, "--user")]
+    words = [argument for argument in arguments if argument not in (*scopes, "--user")]
     if words == ["list"]:
         return True
     if len(words) != 3 or words[0] != "set" or "." not in words[1] or not words[2]:
         return False
-    usual = shell.variables.get("PIP_CONFIG_FILE") or indexes.user_configuration(shell.variables, shell.home)
-    path = shell.path(next((scopes[each] for each in arguments if each in scopes), usual))
+    default_path = shell.variables.get("PIP_CONFIG_FILE") or indexes.user_configuration(
+        shell.variables, shell.home
+    )
+    path = shell.path(next((scopes[argument] for argument in arguments if argument in scopes), default_path))
     section, _, key = words[1].partition(".")
     try:
         configuration = indexes.parse_configuration(shell.read(path) or "")
@@ -250,18 +262,21 @@ def _configure_pip(shell: Shell, arguments: Sequence[str]) -> bool:
 
 
 def _write_pip_conf(shell: Shell, command: str, redirection: re.Match[str]) -> bool:
-    """Applies an `echo`, a `printf`, or a `cat` of a here-document, whose output goes to a pip.conf."""
+    """Applies an `echo`, `printf` or here-document `cat` into a pip.conf.
+
+    Returns whether it was understood.
+    """
     producer = re.sub(r"<<\S+", "", command.replace(redirection[0], "")).replace("$'", "'")
     words, target = _words(shell, producer), _words(shell, redirection[2])
     if not words or not target:
         return False
-    arguments = [each for each in words[1:] if each != "-e"]
+    arguments = [word for word in words[1:] if word != "-e"]
     if words == ["cat"] and shell.heredoc and not re.search(r"[$`]", shell.heredoc):
         text = shell.heredoc
     elif words[0] == "echo":
         text = " ".join(arguments) + "\n"
     elif words[0] == "printf" and arguments[:1] == [r"%s\n"]:
-        text = "".join(f"{each}\n" for each in arguments[1:])
+        text = "".join(f"{argument}\n" for argument in arguments[1:])
     elif words[0] == "printf" and len(arguments) == 1:
         text = arguments[0]
     else:

@@ -18,7 +18,7 @@ _IN_DOUBLE_QUOTES = re.compile(rf"""\\["$\\]|{_VARIABLE}""")
 class Instruction(NamedTuple):
     line: int
     keyword: str
-    """In capitals."""
+    """The instruction's name, in upper case."""
     options: list[tuple[str, str]]
     """`--from=builder` is ("from", "builder")."""
     text: str
@@ -27,13 +27,18 @@ class Instruction(NamedTuple):
     def exec_form(self) -> list[str] | None:
         """Returns the words of `["a", "b"]`; None for any other text."""
         try:
-            found = json.loads(self.text)
+            value = json.loads(self.text)
         except (ValueError, RecursionError):
             return None
-        return found if isinstance(found, list) and all(isinstance(each, str) for each in found) else None
+        return (
+            value
+            if isinstance(value, list) and all(isinstance(argument, str) for argument in value)
+            else None
+        )
 
 
 def instructions(source: str) -> Iterator[Instruction]:
+    """Yields a Dockerfile's instructions, with continuation lines joined and here-documents attached."""
     lines = enumerate(source.replace("\r\n", "\n").split("\n"), start=1)
     significant = ((number, line) for number, line in lines if line.strip()[:1] not in ("", "#"))
     for number, line in significant:
@@ -57,34 +62,34 @@ def instructions(source: str) -> Iterator[Instruction]:
 
 def words(text: str, variables: Mapping[str, str]) -> list[str]:
     """Splits at spaces outside of quotes, removes the quotes, and replaces variables."""
-    found = [""]
-    for piece in _PIECE.findall(text.strip()):
-        if piece.isspace():
-            found.append("")
+    result = [""]
+    for token in _PIECE.findall(text.strip()):
+        if token.isspace():
+            result.append("")
         else:
-            found[-1] += _value(piece, variables)
-    return found if text.strip() else []
+            result[-1] += _value(token, variables)
+    return result if text.strip() else []
 
 
 def word(text: str, variables: Mapping[str, str]) -> str:
-    """Like `words`, for a value that may contain spaces."""
-    return "".join(_value(piece, variables) for piece in _PIECE.findall(text))
+    """Removes the quotes and replaces the variables in a single value, which may contain spaces."""
+    return "".join(_value(token, variables) for token in _PIECE.findall(text))
 
 
 def commands(script: str) -> list[str]:
     """Splits a shell script at `&&`, `;` and line ends outside of quotes, and drops its comments."""
-    piece = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\.|(?<!\S)#[^\n]*|&&|."""
-    found = [""]
-    for each in re.findall(piece, script.replace("\\\n", ""), re.DOTALL):
-        if each in ("&&", ";", "\n"):
-            found.append("")
-        elif each == "#" or not each.startswith("#"):
-            found[-1] += each
-    return [command.strip() for command in found if command.strip() not in ("", "#")]
+    token_pattern = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\.|(?<!\S)#[^\n]*|&&|."""
+    result = [""]
+    for token in re.findall(token_pattern, script.replace("\\\n", ""), re.DOTALL):
+        if token in ("&&", ";", "\n"):
+            result.append("")
+        elif token == "#" or not token.startswith("#"):
+            result[-1] += token
+    return [command.strip() for command in result if command.strip() not in ("", "#")]
 
 
 def nesting(command: str) -> int:
-    """Returns how many of the shell's if, case and loops one of `commands` opens, less those it closes."""
+    """Returns how many `if`, `case` and loop blocks a shell command opens, minus those that it closes."""
     unquoted = re.sub(r"""'[^']*'|"(?:\\.|[^"\\])*"|\\.""", "_", command)
     change = 0
     for part in re.split(r"[|&(){}]", unquoted):
@@ -99,6 +104,7 @@ def without_keywords(command: str) -> str:
 
 
 def _value(piece: str, variables: Mapping[str, str]) -> str:
+    """Returns the value of one token: a character, an escape, a quoted string or a variable reference."""
     if piece in ("'", '"'):
         raise ValueError(f"the quote {piece} is not closed")
     if len(piece) == 1 or piece.isspace():
@@ -113,10 +119,10 @@ def _value(piece: str, variables: Mapping[str, str]) -> str:
     if reference is None:
         start = re.sub(r"(?s)^(..\w*.).*", r"\1", piece)  # The rest may be a password.
         raise ValueError(f"{start}...}} is not supported: use $NAME, ${{NAME:-default}} or ${{NAME:+value}}")
-    name, colon, operator, other = reference.groups()
+    name, colon, operator, operand = reference.groups()
     is_set = bool(variables.get(name)) if colon else name in variables
     if operator == "+":
-        return word(other, variables) if is_set else ""
+        return word(operand, variables) if is_set else ""
     if operator == "?" and not is_set:
         raise ValueError(f"{name} is not set: give it with --build-arg")
-    return word(other, variables) if operator == "-" and not is_set else variables.get(name, "")
+    return word(operand, variables) if operator == "-" and not is_set else variables.get(name, "")

@@ -1,7 +1,8 @@
-"""Notices what may choose a package index among the things that are left out of a build.
+"""Detects hints that a skipped part of a build chooses a package index.
 
-One rule covers them all: text that is not followed is searched for the words with which Python's tools are
-given an index. A find becomes a doubt of every later install, and an install with a doubt is refused.
+One rule covers all cases: text that is not interpreted is searched for the words with which Python's tools
+are given an index. A match becomes an index hint of every later install, and an install with such a hint is
+refused.
 """
 
 import posixpath
@@ -33,13 +34,13 @@ _PIP = re.compile(r"(?<![\w.-])pip(?:[\d.]*|-sync|-compile)\s")
 _PATH = re.compile(r"[\w./~+-]+")
 _LOADS_VARIABLES = re.compile(r"""(?:\.|source|eval)\s|(?:export|env)\s+"?[$`]""")
 _OF_NO_CONCERN = ("rm", "apt", "apt-get", "apk", "dnf", "yum")
-"""These may name pip or its files, but neither run nor configure it."""
+"""Commands that may mention pip or its files, but neither run nor configure it."""
 _MAX_FILES_SEARCHED = 50
 _MAX_SCRIPT_BYTES = 1 << 20
 
 
 def names_an_index(text: str, stage: Stage) -> bool:
-    """Whether a command, a script or a path contains words that choose an index other than PyPI."""
+    """Returns whether a command, a script or a path contains words that choose an index other than PyPI."""
     text = re.sub(r"(?m)^[ \t]*#.*", "", text).replace("\\\n", " ")
     text = re.sub(rf"""(?:-i|(?:extra-)?index-url)[ =]{{1,9}}["']?{indexes.PYPI.pattern}""", "", text)
     arguments = " ".join(_INSTALL.findall(text))
@@ -51,7 +52,7 @@ def names_an_index(text: str, stage: Stage) -> bool:
 
 
 def note_skipped(shell: Shell, command: str, summary: str) -> None:
-    """Notes what a command that is left out may mean for later installs. Raises OSError and ValueError."""
+    """Records what a skipped command may mean for later installs. Raises OSError and ValueError."""
     if posixpath.basename(command.split()[0]) in _OF_NO_CONCERN and "|" not in command:
         return
     stage, text = shell.stage, f"{command}\n{shell.heredoc}"
@@ -71,21 +72,21 @@ def note_skipped(shell: Shell, command: str, summary: str) -> None:
     elif reads_secret and (uses_project or uses_pip or _LOADS_VARIABLES.match(command)):
         shell.doubt(f"RUN {summary}, which uses a secret or a computed value")
     if uses_project:
-        named = [shell.path(word) for word in _PATH.findall(command)]  # As in `uv sync --project api`.
-        note_projects(shell, shell.files, [shell.directory, *named])
+        named_paths = [shell.path(word) for word in _PATH.findall(command)]  # As in `uv sync --project api`.
+        note_projects(shell, shell.files, [shell.directory, *named_paths])
         if indexes.uv_differs(indexes.uv_options(shell.variables), shell.variables.get("UV_INDEX_STRATEGY")):
             shell.doubt(UV_DIFFERS)
     if uses_project or uses_pip:
-        options, doubts = shell.index_options(for_uv=bool(uses_project))
+        options, hints = shell.index_options(for_uv=bool(uses_project))
         stage.note_sources(options)
-        stage.doubts += doubts
+        stage.doubts += hints
     if uses_pip and re.search(r"\suninstall\s", text):
         stage.skipped_uninstall = shell.place
     stage.makes_wheels |= bool(_MAKES_WHEELS.search(text))
 
 
 def note_projects(shell: Shell, files: Tree, directories: Sequence[str]) -> None:
-    """Notes the indexes that uv, Poetry, PDM or Pipenv would use in these directories."""
+    """Records the indexes that uv, Poetry, PDM or Pipenv would use in these directories."""
     stage = shell.stage
     for address, variable in indexes.in_other_variables(shell.variables).items():
         stage.note_wanted(address, variable)
@@ -96,7 +97,7 @@ def note_projects(shell: Shell, files: Tree, directories: Sequence[str]) -> None
         if not file or name not in indexes.PROJECT_FILES:
             continue
         # The tools search upwards from their directory; uv also reads /etc/uv and ~/.config/uv.
-        if any(_is_within(each, parent) for each in directories) or path.endswith("/uv/uv.toml"):
+        if any(_is_within(directory, parent) for directory in directories) or path.endswith("/uv/uv.toml"):
             _note_project_file(stage, path, file)
 
 

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 MAX_FILES = 20_000
 MAX_BYTES = 256 << 20
-"""Each container gets a copy of its own."""
+"""The limit on an image's total size, since each container gets its own copy of the files."""
 _NEVER_COPIED = (".git", "__pycache__")
 _WILDCARDS = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
 _BYTE_ORDER_MARKS = {
@@ -33,7 +33,10 @@ class File(NamedTuple):
 
 
 Tree = dict[str, File | None]
-"""By path; None is a directory. In a subtree, paths are empty (its top) or begin with a slash."""
+"""Files by path; None is a directory.
+
+In a subtree, the root's path is "" and the others begin with a slash.
+"""
 
 
 def absolute(directory: str, path: str) -> str:
@@ -42,8 +45,11 @@ def absolute(directory: str, path: str) -> str:
 
 
 def read_text(file: Path) -> str:
-    """Decodes a file as pip does: by its byte order mark, which PowerShell's `>` writes, or by a comment
-    such as `# coding: latin-1`, or as UTF-8. Lines end in `\\n`. Raises OSError and ValueError."""
+    r"""Reads a text file as pip does, normalizing line ends to `\n`. Raises OSError and ValueError.
+
+    The encoding comes from a byte order mark (which PowerShell's `>` writes) or a comment such as `# coding:
+    latin-1`, and defaults to UTF-8.
+    """
     content = file.read_bytes()
     declared = _DECLARED_ENCODING.match(content[:1000])
     marked = (encoding for mark, encoding in _BYTE_ORDER_MARKS.items() if content.startswith(mark))
@@ -57,6 +63,7 @@ def read_text(file: Path) -> str:
 
 
 def subtree(tree: Tree, top: str) -> Tree:
+    """Returns the entries at and below `top`, with paths relative to it."""
     top = top.rstrip("/")
     return {path[len(top) :]: file for path, file in tree.items() if f"{path}/".startswith(f"{top}/")}
 
@@ -77,7 +84,7 @@ def put(tree: Tree, path: str, file: File | None) -> None:
 
 
 def fingerprint(tree: Tree, start: str = "/") -> list[tuple[str, str, bool]]:
-    """Equal for trees with equal contents, as seen from the directory `start`."""
+    """Returns a value that is equal for trees with equal contents, relative to the directory `start`."""
     return sorted(
         (posixpath.relpath(path, start), file.digest if file else "", bool(file and file.executable))
         for path, file in tree.items()
@@ -85,7 +92,7 @@ def fingerprint(tree: Tree, start: str = "/") -> list[tuple[str, str, bool]]:
 
 
 def write(tree: Tree, root: Path) -> None:
-    """Raises OSError, also if a file no longer has the contents that it was listed with."""
+    """Copies a tree's files to `root`. Raises OSError, also if a file has changed since it was listed."""
     root.mkdir(parents=True)
     for path, file in tree.items():
         target = Path(f"{root}{path}")
@@ -98,7 +105,10 @@ def write(tree: Tree, root: Path) -> None:
 
 
 class Context:
-    """The user's folder as COPY sees it. Methods raise OSError, and ValueError beyond the limits."""
+    """The build context: the user's folder as COPY sees it.
+
+    Methods raise OSError, and ValueError beyond MAX_FILES or MAX_BYTES.
+    """
 
     def __init__(self, folder: Path, ignore_file: Path) -> None:
         self._folder = folder.resolve()
@@ -119,7 +129,7 @@ class Context:
         """Returns the subtree at each path that matches a pattern relative to the folder."""
         relative = absolute("/", pattern).lstrip("/")
         names = glob.glob(relative, root_dir=self._folder, include_hidden=True) if relative else [""]
-        found = {}
+        found: dict[str, Tree] = {}
         for name in sorted(names):
             tree: Tree = {}
             top = f"/{name}".rstrip("/")
@@ -149,11 +159,12 @@ class Context:
             tree[path] = File(source, _digest(source), bool(status.st_mode & 0o100))
 
     def _is_ignored(self, path: str) -> bool:
-        """The last rule that matches decides."""
+        """Returns whether .dockerignore excludes the path. The last rule that matches decides."""
         return next((ignores for rule, ignores in reversed(self._rules) if rule.fullmatch(path)), False)
 
     def _has_exceptions(self, directory: str) -> bool:
-        return any(each.startswith(f"{directory}/") or "*" in each for each in self._exceptions)
+        """Returns whether a `!` rule may re-include something below an ignored directory."""
+        return any(pattern.startswith(f"{directory}/") or "*" in pattern for pattern in self._exceptions)
 
     def _count(self, path: str, size: int) -> None:
         self._bytes += size - self._sizes.get(path, 0)
@@ -166,11 +177,11 @@ class Context:
 
 
 def _regex(pattern: str) -> re.Pattern[str]:
-    """Translates Docker's wildcards."""
+    """Translates a pattern with Docker's wildcards to a regular expression."""
     translated = ""
-    for piece in re.findall(r"\*\*/?|\[[^\]\[\\]+\]|\\?.", pattern):
-        is_class = piece[0] == "[" and len(piece) > 1
-        translated += piece if is_class else _WILDCARDS.get(piece) or re.escape(piece[-1])
+    for token in re.findall(r"\*\*/?|\[[^\]\[\\]+\]|\\?.", pattern):
+        is_class = token[0] == "[" and len(token) > 1
+        translated += token if is_class else _WILDCARDS.get(token) or re.escape(token[-1])
     try:
         return re.compile(translated)
     except re.error as error:

@@ -40,11 +40,8 @@ _OTHER_VARIABLES = re.compile(
 )
 PYPI = re.compile(r"https?://pypi\.(?:python\.)?org(?:/simple)?/?(?![^\s\"'])")
 
-_UV_SETTINGS = [
-    f"{table}{key}"
-    for table in ("", "pip.")
-    for key in ("index.url", "index-url", "extra-index-url", "find-links", "no-index")
-]
+_UV_KEYS = ("index.url", "index-url", "extra-index-url", "find-links", "no-index")
+_UV_SETTINGS = [*_UV_KEYS, *(f"pip.{key}" for key in _UV_KEYS)]
 PROJECT_FILES = {
     "pyproject.toml": [
         *(f"tool.uv.{key}" for key in _UV_SETTINGS),
@@ -58,7 +55,7 @@ PROJECT_FILES = {
     "Pipfile": ["source.url"],
     "Pipfile.lock": ["_meta.sources.url"],
 }
-"""By file name, the keys under which it names an index."""
+"""The keys under which each project file names an index, by file name."""
 
 
 def long_name(option: str) -> str:
@@ -80,7 +77,7 @@ def trust(addresses: Iterable[str]) -> list[Option]:
 
 
 def is_index_variable(name: str, *, of_any_tool: bool) -> bool:
-    """Whether the variable gives pip an index, or, with `of_any_tool`, also uv, Poetry, PDM or Pipenv."""
+    """Returns whether the variable gives pip an index; with `of_any_tool`, also uv, Poetry, PDM or Pipenv."""
     if name == "PIP_CONFIG_FILE" or _VARIABLES.get(name) in (MAIN, EXTRA, LINKS):
         return True
     return of_any_tool and (name in _UV_VARIABLES or bool(_OTHER_VARIABLES.fullmatch(name)))
@@ -101,19 +98,19 @@ def user_configuration(variables: Mapping[str, str], home: str) -> str:
 
 def configuration_paths(variables: Mapping[str, str], home: str, prefixes: Sequence[str] = ()) -> list[str]:
     """Returns the files that pip reads; a later one overrides an earlier one."""
-    named = variables.get("PIP_CONFIG_FILE")
-    if named == "/dev/null":
+    config_file = variables.get("PIP_CONFIG_FILE")
+    if config_file == "/dev/null":
         return []
     shared = (variables.get("XDG_CONFIG_DIRS") or "/etc/xdg").split(":")
     paths = [*(f"{directory}/pip/pip.conf" for directory in shared), "/etc/pip.conf"]
-    if not named:
+    if not config_file:
         paths += [posixpath.join(home, ".pip/pip.conf"), user_configuration(variables, home)]
     paths += [f"{prefix}/pip.conf" for prefix in prefixes]
-    return [*paths, named] if named else paths
+    return [*paths, config_file] if config_file else paths
 
 
 def parse_configuration(text: str) -> configparser.RawConfigParser:
-    """Raises ValueError, whose message quotes no line, since that may hold a password."""
+    """Parses a pip.conf. Raises ValueError, whose message quotes no line, since it may contain a password."""
     parser = configparser.RawConfigParser(strict=False)
     try:
         parser.read_string(text)
@@ -139,7 +136,7 @@ def pip_options(configurations: Iterable[str], variables: Mapping[str, str]) -> 
     options: list[Option] = []
     for option, value in settings.items():
         if option != NO_INDEX:
-            options += [(option, each) for each in value.split()]
+            options += [(option, address) for address in value.split()]
         elif value.lower() in ("1", "y", "yes", "t", "true", "on"):
             options.append((option, ""))
     return options
@@ -155,7 +152,10 @@ def uv_options(variables: Mapping[str, str]) -> list[Option]:
 
 
 def uv_differs(options: Iterable[Option], strategy: str | None) -> bool:
-    """Whether uv may choose another index than pip: it takes a package from the first index that has it."""
+    """Returns whether uv may choose a different index than pip.
+
+    uv takes a package from the first index that has it.
+    """
     has_extra = any(option == EXTRA and not PYPI.match(value) for option, value in options)
     return has_extra and strategy != "unsafe-best-match"
 
@@ -170,41 +170,50 @@ def in_project_file(name: str, text: str) -> Sequence[str]:
     """Returns the indexes that one of PROJECT_FILES names. Raises ValueError."""
     parse: Callable[[str], Any] = json.loads if name == "Pipfile.lock" else tomllib.loads
     document = parse(text)
-    values = [value for key in PROJECT_FILES[name] for value in _at(document, key.split("."))]
+    values: list[Any] = []
+    for key in PROJECT_FILES[name]:
+        values += _at(document, key.split("."))
     if name == "poetry.lock":  # The other types are Git, paths and URLs, which an export keeps.
-        values = [each.get("url") for each in values if "legacy" in _at(each, ["type"])]
+        values = [source.get("url") for source in values if "legacy" in _at(source, ["type"])]
     if name == "pdm.lock":  # It has the URLs of files, which tell only the host of their index.
-        hosts = {"/".join(str(each).split("/")[:3]) for each in values if is_remote(str(each))}
+        hosts = {"/".join(str(url).split("/")[:3]) for url in values if is_remote(str(url))}
         values = sorted(hosts - {"https://files.pythonhosted.org"})
     return [str(value) for value in values if value]
 
 
 def has_uv_sources(pyproject: str) -> bool:
-    """Whether it tells uv to take a dependency from Git, a path or a certain index. Raises ValueError."""
+    """Returns whether a pyproject.toml has `[tool.uv.sources]`. Raises ValueError.
+
+    That table makes uv take a dependency from Git, a path or a specific index.
+    """
     return any(_at(tomllib.loads(pyproject), ["tool", "uv", "sources"]))
 
 
 def identity(address: str) -> str:
-    """Equal for two spellings of an address, also with and without a login."""
+    """Returns an index address without its login and trailing slash, so that spellings compare equal."""
     return re.sub(r"(?<=://)[^/]*@", "", address).rstrip("/")
 
 
 def is_among(wanted: str, addresses: Iterable[str]) -> bool:
-    """Whether one of the addresses has the identity `wanted`. A bare host stands for any index on it."""
+    """Returns whether a normalized address is among `addresses`.
+
+    A bare host matches any index on that host.
+    """
     is_host = is_remote(wanted) and wanted.count("/") == 2
     return any(
-        each == wanted or (is_host and each.startswith(f"{wanted}/")) for each in map(identity, addresses)
+        address == wanted or (is_host and address.startswith(f"{wanted}/"))
+        for address in map(identity, addresses)
     )
 
 
 def _at(value: Any, keys: Sequence[str]) -> Iterator[Any]:
     """Yields the values at a path of keys, in which `*` is any key. Lists are searched on the way."""
     if isinstance(value, list):
-        for each in value:
-            yield from _at(each, keys)
+        for element in value:
+            yield from _at(element, keys)
     elif not keys:
         yield value
     elif isinstance(value, dict):
-        for key, each in value.items():
+        for key, child in value.items():
             if keys[0] in ("*", key):
-                yield from _at(each, keys[1:])
+                yield from _at(child, keys[1:])

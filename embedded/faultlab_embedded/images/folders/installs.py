@@ -31,7 +31,7 @@ _DROPPED_FLAGS = re.compile(
     r"-[Uqv]+|-I|--(upgrade|user|system|quiet|verbose|no-cache(-dir)?|(no-)?compile(-bytecode)?|no-input|no-color"
     r"|break-system-packages|disable-pip-version-check|no-warn-[a-z-]+|force-reinstall|ignore-installed)"
 )
-"""Like `_DROPPED_OPTIONS`, these say where and how to install, not what."""
+"""Flags that, like `_DROPPED_OPTIONS`, say where and how to install rather than what."""
 _REPLACING_FLAGS = re.compile(r"-[qv]*U[qv]*|-I|--(upgrade|force-reinstall|ignore-installed)")
 
 
@@ -51,7 +51,7 @@ def add(shell: Shell, arguments: Sequence[str], *, by_uv: bool, only_builds: boo
         command.check_uv_files()
         command.follow_uv()
     if only_builds or command.uses_own_wheels:
-        command.options = [each for each in command.options if each[0] != "--no-deps"]
+        command.options = [pair for pair in command.options if pair[0] != "--no-deps"]
     if only_builds:
         shell.stage.makes_wheels = True
         shell.stage.note_sources(command.sources)
@@ -62,7 +62,11 @@ def add(shell: Shell, arguments: Sequence[str], *, by_uv: bool, only_builds: boo
 
 def uninstall(shell: Shell, arguments: Sequence[str]) -> bool:
     """Notes the packages of a `pip uninstall`, and returns whether the command was understood."""
-    names = [each for each in arguments if each and not re.fullmatch(r"-[yqv]+|--(yes|quiet|system)", each)]
+    names = [
+        argument
+        for argument in arguments
+        if argument and not re.fullmatch(r"-[yqv]+|--(yes|quiet|system)", argument)
+    ]
     if "pip" in names or not all(re.fullmatch(r"\w[\w.-]*", name) for name in names):
         return False
     shell.stage.uninstalls |= dict.fromkeys(names, shell.place)
@@ -70,7 +74,7 @@ def uninstall(shell: Shell, arguments: Sequence[str]) -> bool:
 
 
 def add_stand_in(shell: Shell, find: Find, name: str) -> None:
-    """Installs the requirements file `name` in place of commands that were left out, from their indexes.
+    """Adds an install of the requirements file `name`, in place of skipped commands and from their indexes.
 
     `find` searches the user's folder. Raises OSError and ValueError.
     """
@@ -86,6 +90,8 @@ def add_stand_in(shell: Shell, find: Find, name: str) -> None:
 
 
 class _Command:
+    """One pip or uv install command, while it is being turned into an `Install`."""
+
     def __init__(self, shell: Shell, find: Find, pairs: Sequence[Option]) -> None:
         self._shell = shell
         self._pairs = pairs
@@ -96,10 +102,10 @@ class _Command:
         self.options: list[Option] = []
         self.doubts: list[str] = []
         self.uses_own_wheels = False
-        """Whether it installs wheels that an earlier command made, and that do not exist here."""
+        """Whether the command installs wheels that an earlier command built, and that do not exist here."""
 
     def read(self, settings: Sequence[Option]) -> bool:
-        """Sorts the options and finds the files. Returns whether all of them were understood."""
+        """Classifies the options and finds the files. Returns whether all options were understood."""
         for option, value in (*settings, *self._pairs):
             if option in _DROPPED_OPTIONS or _DROPPED_FLAGS.fullmatch(option):
                 continue
@@ -119,9 +125,9 @@ class _Command:
             self._doubt(f"{name} is not given an http or https URL; it may need a --build-arg")
         else:
             found = self._local(option, value.removeprefix("file://")) if value else []
-            self.options += [(option, each) for each in found]
+            self.options += [(option, path) for path in found]
             has_files = any(
-                any(subtree(self._inputs.files, self._shell.path(each)).values()) for each in found
+                any(subtree(self._inputs.files, self._shell.path(path)).values()) for path in found
             )
             if self._shell.stage.makes_wheels and not has_files:
                 self.uses_own_wheels = True
@@ -129,31 +135,38 @@ class _Command:
                 self._doubt(f"{name} names a folder that is not among the image's files")
 
     def _add_requirement(self, option: str, value: str) -> bool:
+        """Adds a requirement, a requirements file or a constraints file.
+
+        Returns False if it cannot be found.
+        """
         values = self._local(option, value) if is_local(option, value) else [value]
         if not values and (option in FILE_OPTIONS or not self._shell.stage.installs):
             return False
         self.uses_own_wheels |= not values and self._shell.stage.makes_wheels
-        chosen = self.options if option in ("-c", "--constraint") else self._wanted
-        chosen += [(option, each) for each in values]
+        destination = self.options if option in ("-c", "--constraint") else self._wanted
+        destination += [(option, requirement) for requirement in values]
         return True
 
     def _local(self, option: str, value: str) -> list[str]:
         """Returns the paths that match, relative to the working directory."""
         path, bracket, extras = value.partition("[")
         found = self._inputs.add(option, self._shell.path(path))
-        return [f"./{posixpath.relpath(each, self._shell.directory)}{bracket}{extras}" for each in found]
+        return [f"./{posixpath.relpath(match, self._shell.directory)}{bracket}{extras}" for match in found]
 
     def use_earlier_sources(self) -> None:
         """Takes the packages from where the earlier commands would have got them."""
         earlier = self._shell.stage.earlier_sources
-        self.sources = [each for each in self.sources if each[0] != NO_INDEX]
+        self.sources = [source for source in self.sources if source[0] != NO_INDEX]
         if len(earlier) > 1:
             self.doubts.append("earlier commands use several different indexes")
         for option, value in earlier[0] if earlier else ():
             self._add_source(option, value)
 
     def check_earlier_installs(self) -> None:
-        """A package that the Dockerfile takes from an index must not be replaced by one from another."""
+        """Records the indexes from which earlier installs took any of this command's packages.
+
+        A package that the Dockerfile takes from one index must not be replaced by one from another.
+        """
         for install in self._shell.stage.installs:
             if self._inputs.names & set(map(package_name, install.arguments)):
                 for option, address in install.sources:
@@ -161,15 +174,19 @@ class _Command:
                         self._shell.stage.note_wanted(address, "an earlier pip install")
 
     def replace_earlier_packages(self) -> None:
-        """pip keeps an installed package, even one from another index, unless it is told otherwise."""
+        """Keeps flags such as `--upgrade` if this command has its own index and follows other installs.
+
+        Without them, pip keeps an installed package, even one from another index.
+        """
         stage = self._shell.stage
         if not stage.installs or all(option == TRUSTED for option, _ in self._all_sources()):
             return
-        self.options += [each for each in self._pairs if _REPLACING_FLAGS.fullmatch(each[0])]
+        self.options += [pair for pair in self._pairs if _REPLACING_FLAGS.fullmatch(pair[0])]
         if stage.skipped_uninstall:
             self.doubts.append(f"a pip uninstall that is left out ({stage.skipped_uninstall})")
 
     def check_uv_files(self) -> None:
+        """Records the indexes in uv's project files, and any `[tool.uv.sources]`, which pip does not read."""
         projects = [path for path in self._inputs.files if path.endswith("/pyproject.toml")]
         doubts.note_projects(self._shell, self._shell.files, [self._shell.directory, *projects])
         for path, file in self._inputs.files.items():
@@ -177,7 +194,10 @@ class _Command:
                 self.doubts.append(f"[tool.uv.sources] in {path}, which pip does not read")
 
     def follow_uv(self) -> None:
-        """uv needs no --trusted-host for plain HTTP, and prefers an extra index to the main one."""
+        """Adapts uv's index options to pip.
+
+        uv needs no --trusted-host for plain HTTP, and prefers an extra index to the main one.
+        """
         sources = self._all_sources()
         self.sources += indexes.trust(value for _, value in sources)
         strategy = dict(self._pairs).get("--index-strategy", self._shell.variables.get("UV_INDEX_STRATEGY"))
@@ -185,6 +205,7 @@ class _Command:
             self._doubt(doubts.UV_DIFFERS)
 
     def add_to_stage(self) -> None:
+        """Appends the command to the stage's installs, unless it is a duplicate or installs only pip."""
         stage, variables, sources = self._shell.stage, self._shell.variables, self._all_sources()
         if self._wanted in ([], [("", "pip")]):
             return
@@ -193,13 +214,14 @@ class _Command:
                 self._doubt(f"{name} in a requirements file names a path that pip cannot reach here")
         used = [value for _, value in sources]
         unused = [
-            where for address, where in stage.wanted_indexes.items() if not indexes.is_among(address, used)
+            origin for address, origin in stage.wanted_indexes.items() if not indexes.is_among(address, used)
         ]
-        self.doubts += [f"{where} names an index that pip would not use" for where in unused]
+        self.doubts += [f"{origin} names an index that pip would not use" for origin in unused]
+        arguments: list[str] = []
+        for pair in (*self.sources, *self.options, *self._wanted):
+            arguments += [word for word in pair if word]
         install = Install(
-            arguments=tuple(
-                word for pair in (*self.sources, *self.options, *self._wanted) for word in pair if word
-            ),
+            arguments=tuple(arguments),
             directory=self._shell.directory,
             files=self._inputs.files,
             sources=tuple(sources),
@@ -230,7 +252,7 @@ def _has_uv_sources(pyproject: str) -> bool:
 def _pairs(arguments: Sequence[str]) -> list[Option]:
     """Pairs pip's options with their values. An empty word is a variable without a value."""
     with_value = (*FILE_OPTIONS, "-e", "--editable", *_INDEX_OPTIONS, *_KEPT_OPTIONS, *_DROPPED_OPTIONS)
-    pairs = []
+    pairs: list[Option] = []
     rest = iter(arguments)
     for argument in filter(None, rest):
         if not argument.startswith("-"):

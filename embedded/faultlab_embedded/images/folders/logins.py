@@ -22,7 +22,7 @@ _SHORTEST_SECRET = 4
 
 
 def check(install: Install) -> None:
-    """Raises ValueError if pip would take a part of a login for the host, and so print it and look it up."""
+    """Raises ValueError if pip would mistake part of a login for the host, and so print and resolve it."""
     for word in (*install.arguments, *(value for _, value in install.sources)):
         for address in _AFTER_SCHEME.findall(_expanded(word, install)):
             if re.search(r"[/?#]", _login(address)):
@@ -33,15 +33,20 @@ def check(install: Install) -> None:
 
 
 def hide(message: str, installs: Sequence[Install], variables: Mapping[str, str], urls: Sequence[str]) -> str:
-    """Returns the message without the logins and queries of its URLs, and without the passwords that the
-    installs, the variables and `urls` contain."""
+    """Masks secrets in a message.
+
+    The logins and queries of its URLs are masked, as are the passwords that `installs`, `variables` and
+    `urls` contain.
+    """
     message = _AFTER_SCHEME.sub(lambda address: _without_login(address[0]), message)
     texts = [*variables.values(), *urls]
     secrets = {value for name, value in variables.items() if _SECRET_NAME.search(name)}
     for install in installs:
         texts += [_expanded(text, install) for text in _texts(install)]
     secrets.update(_passwords(texts))
-    spellings = {form for each in secrets for form in (each, unquote(each), quote(each, errors="replace"))}
+    spellings: set[str] = set()
+    for secret in secrets:
+        spellings.update((secret, unquote(secret), quote(secret, errors="replace")))
     for secret in sorted(spellings, key=len, reverse=True):
         if len(secret) >= _SHORTEST_SECRET:
             message = message.replace(secret, _HIDDEN)
@@ -75,7 +80,7 @@ def _passwords(texts: Iterable[str]) -> Iterator[str]:
 
 
 def _texts(install: Install) -> Iterator[str]:
-    """Yields all that may give pip a URL."""
+    """Yields every text of an install that may give pip a URL: arguments, index options and files."""
     yield from install.arguments
     yield from (value for _, value in install.sources)
     for path, file in install.files.items():

@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping
 
 Missing = dict[str, str]
-"""For each variable that is empty for lack of a build argument, the name of that argument."""
+"""Maps each variable that is empty for lack of a build argument to the name of that argument."""
 
 _REFERENCE = r"""["']?\$\{?(\w+)\b(?::?-(?=\}))?(?![:+?-])"""
 """A variable without a default value."""

@@ -21,11 +21,11 @@ _TIMEOUT_S = 1800
 _MAX_ERROR_LINES = 6
 _MAX_LINE_CHARACTERS = 240
 _PASSED_OVER = re.compile(r"Could not fetch URL \S+ (.*) - skipping|(is (?:being )?ignored)")
-"""What `pip install -vv` prints about an index that it does without."""
+"""Matches what `pip install -vv` prints about an index that it skips."""
 
 
 def can_install(python: str) -> bool:
-    """Debian and Ubuntu ship `ensurepip` in a package of its own."""
+    """Returns whether the interpreter has `ensurepip`, which Debian and Ubuntu ship in a separate package."""
     return not _run([python, "-I", "-c", "import ensurepip"], Path("/"))
 
 
@@ -40,17 +40,21 @@ def install(python: str, installs: Sequence[Install], progress: Progress, stagin
     destination = ("--no-user", "--target=", "--root=/", f"--prefix={staging}")
     program = (str(staging / "bin" / "python"), "-I", "-m", "pip")
     pip = (*program, "install", "--no-input", *destination)
-    for number, each in enumerate(installs):
+    for number, pip_install in enumerate(installs):
         # A copy, because building a project writes into it. It stays, because an editable one runs from it.
         root = staging / "sources" / str(number)
-        files.write({each.directory: None, **each.files}, root)
-        command = " ".join(["pip install", *("URL" if "://" in word else word for word in each.arguments)])
+        files.write({pip_install.directory: None, **pip_install.files}, root)
+        command = " ".join(
+            ["pip install", *("URL" if "://" in word else word for word in pip_install.arguments)]
+        )
         progress(command, 0, 0)
-        variables = _variables(each)
-        _check_extra_sources(pip, each, variables, root)
-        if each.uninstalls and (problem := _run([*program, "uninstall", "--yes", *each.uninstalls], root)):
-            raise ImageError(f"`pip uninstall {' '.join(each.uninstalls)}` failed: {problem}")
-        if problem := _run([*pip, *each.arguments], Path(f"{root}{each.directory}"), variables):
+        variables = _variables(pip_install)
+        _check_extra_sources(pip, pip_install, variables, root)
+        if pip_install.uninstalls and (
+            problem := _run([*program, "uninstall", "--yes", *pip_install.uninstalls], root)
+        ):
+            raise ImageError(f"`pip uninstall {' '.join(pip_install.uninstalls)}` failed: {problem}")
+        if problem := _run([*pip, *pip_install.arguments], Path(f"{root}{pip_install.directory}"), variables):
             raise ImageError(f"`{command}` failed: {problem}")
     _relocate(staging, final)
 
@@ -58,14 +62,14 @@ def install(python: str, installs: Sequence[Install], progress: Progress, stagin
 def _variables(install: Install) -> dict[str, str]:
     """Returns the variables that keep the user's own settings from overriding the install's indexes.
 
-    pip adds up all indexes that it is told of, and takes the newest version. It ignores an empty variable,
-    but a blank one is an empty list, which overrides pip.conf. Proxies and certificates stay the user's.
+    pip combines all configured indexes, and takes the newest version. It ignores an empty variable, but a
+    blank one is an empty list, which overrides pip.conf. The user's proxies and certificates still apply.
     """
     variables = dict(install.variables)
-    named = {option for option, _ in install.sources}
-    if named & {MAIN, EXTRA}:
+    options = {option for option, _ in install.sources}
+    if options & {MAIN, EXTRA}:
         variables["PIP_NO_INDEX"] = "0"
-    if named & {MAIN, NO_INDEX}:
+    if options & {MAIN, NO_INDEX}:
         variables |= {"PIP_EXTRA_INDEX_URL": " ", "PIP_FIND_LINKS": " "}
     return variables
 
@@ -73,14 +77,17 @@ def _variables(install: Install) -> dict[str, str]:
 def _check_extra_sources(
     pip: Sequence[str], install: Install, variables: Mapping[str, str], root: Path
 ) -> None:
-    """Raises ImageError unless each of several indexes answers.
+    """Raises ImageError unless each of several indexes responds.
 
-    pip passes over one that is down or wants a login, and takes the package from another. So each is asked
-    first for a version that cannot exist.
+    pip skips an index that is down or needs a login, and takes the package from another. So each index is
+    first probed with a request for a version that cannot exist.
     """
     sources = _with_variables_expanded(install.sources, os.environ | dict(variables))
-    trusted = [word for each in sources if each[0] == TRUSTED for word in each]
-    alone = {
+    trusted: list[str] = []
+    for option, host in sources:
+        if option == TRUSTED:
+            trusted += (option, host)
+    single_source_variables = {
         **variables,
         "PIP_NO_INDEX": "0",
         "PIP_EXTRA_INDEX_URL": " ",
@@ -89,8 +96,10 @@ def _check_extra_sources(
     }
     for option, address in _sources_to_check(sources):
         source = (NO_INDEX, LINKS, address) if option == LINKS else (MAIN, address)
-        ended = _execute([*pip, "-vv", "--retries=1", *trusted, *source, "pip<0"], root, alone)
-        output = (ended.stdout + ended.stderr).decode(errors="replace")
+        result = _execute(
+            [*pip, "-vv", "--retries=1", *trusted, *source, "pip<0"], root, single_source_variables
+        )
+        output = (result.stdout + result.stderr).decode(errors="replace")
         if reason := _why_passed_over(output, is_index=option != LINKS):
             host = re.sub(r"^(\w+://[^/?]*).*", r"\1", re.sub(r"(?<=://).*@", "", address))
             raise ImageError(
@@ -108,22 +117,22 @@ def _with_variables_expanded(sources: Sequence[Option], variables: Mapping[str, 
 
 
 def _sources_to_check(sources: Sequence[Option]) -> list[Option]:
-    """Returns the indexes and pages of links except PyPI; none if pip has only the main index to ask."""
-    others = [each for each in sources if each[0] in (EXTRA, LINKS)]
+    """Returns the indexes and link pages to probe, except PyPI; none if pip uses only the main index."""
+    others = [source for source in sources if source[0] in (EXTRA, LINKS)]
     if any(option == NO_INDEX for option, _ in sources) or not others:
         return []
-    main = [each for each in sources if each[0] == MAIN][-1:]  # The last one given replaces the others.
-    return [each for each in dict.fromkeys([*main, *others]) if not indexes.PYPI.match(each[1])]
+    main = [source for source in sources if source[0] == MAIN][-1:]  # The last one given replaces the others.
+    return [source for source in dict.fromkeys([*main, *others]) if not indexes.PYPI.match(source[1])]
 
 
 def _why_passed_over(output: str, *, is_index: bool) -> str:
-    """Returns why pip did without a source, from the output of `pip install -vv`; empty if it answered."""
-    passed_over = _PASSED_OVER.search(output)
-    if not passed_over:
+    """Returns why pip skipped a source, given the output of `pip install -vv`; "" if the source responded."""
+    skipped = _PASSED_OVER.search(output)
+    if not skipped:
         return ""
-    status = re.match(r"\d{3}\b", passed_over[1] or "")
+    status = re.match(r"\d{3}\b", skipped[1] or "")
     if not status:
-        return "is not a URL that pip trusts" if passed_over[2] else "cannot be reached"
+        return "is not a URL that pip trusts" if skipped[2] else "cannot be reached"
     # That is how an index says that it lacks a package; one on S3 says 403.
     if is_index and status[0] in ("403", "404"):
         return ""
@@ -131,7 +140,7 @@ def _why_passed_over(output: str, *, is_index: bool) -> str:
 
 
 def _relocate(staging: Path, final: Path) -> None:
-    """Scripts and editable installs contain the environment's path."""
+    """Replaces the staging path with the final one in scripts and editable installs, which contain it."""
     old, new = os.fsencode(staging), os.fsencode(final)
     for pattern in ("bin/*", "lib/*/site-packages/*.pth", "lib/*/site-packages/__editable__*.py"):
         for file in staging.glob(pattern):
@@ -159,18 +168,18 @@ def _execute(
 
 
 def _run(command: Sequence[str], directory: Path, variables: Mapping[str, str] | None = None) -> str:
-    """Returns why the command failed; empty if it succeeded."""
-    ended = _execute(command, directory, variables or {})
-    if ended.returncode == 0:
+    """Runs a command. Returns a short description of its failure, or "" if it succeeded."""
+    result = _execute(command, directory, variables or {})
+    if result.returncode == 0:
         return ""
-    lines = map(str.strip, (ended.stderr or ended.stdout).decode(errors="replace").splitlines())
-    lines_said = [line for line in lines if line and not line.startswith(("[notice]", "note:", "hint:"))]
+    lines = map(str.strip, (result.stderr or result.stdout).decode(errors="replace").splitlines())
+    relevant_lines = [line for line in lines if line and not line.startswith(("[notice]", "note:", "hint:"))]
     # The cause of a failed build is in the middle of its output.
-    errors = [line for line in lines_said if "error" in line.lower()] or lines_said
+    errors = [line for line in relevant_lines if "error" in line.lower()] or relevant_lines
     # Lines are cut between words: in half a URL, nobody could recognise and mask the password.
     last = list(dict.fromkeys(errors))[-_MAX_ERROR_LINES:]
-    shown = [
+    shortened = [
         textwrap.shorten(line, _MAX_LINE_CHARACTERS, break_long_words=False, break_on_hyphens=False)
         for line in last
     ]
-    return " ".join(shown) or f"exit status {ended.returncode}"
+    return " ".join(shortened) or f"exit status {result.returncode}"

@@ -1,4 +1,7 @@
-"""Follows a folder's Dockerfile to its last stage. Reads the folder, and changes and executes nothing."""
+"""Interprets a folder's Dockerfile up to its last stage.
+
+Reads the folder, but changes and executes nothing.
+"""
 
 import copy
 import os
@@ -43,15 +46,18 @@ _ARCHIVES = (".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tar.xz")
 
 
 def read(name: str, folder: Folder) -> Stage:
-    """Returns what the image `name` consists of. Raises ImageError."""
+    """Interprets the folder's Dockerfile, and returns the stage that makes up the image.
+
+    Raises ImageError.
+    """
     root = Path(folder.path)
     file = Path(folder.dockerfile or _dockerfile_in(root))
     where = str(root)
     try:
         if not root.is_dir():
             raise ValueError(f"no such folder; `faultlab images add {name} FOLDER` names another")
-        own_rules = Path(f"{file}.dockerignore")
-        context = Context(root, own_rules if own_rules.exists() else root / ".dockerignore")
+        dockerfile_ignore = Path(f"{file}.dockerignore")
+        context = Context(root, dockerfile_ignore if dockerfile_ignore.exists() else root / ".dockerignore")
         has_dockerfile = bool(folder.dockerfile) or file.exists()
         reader = _Reader(context, folder.build_args)
         for instruction in dockerfile.instructions(_text(file) if has_dockerfile else _default(name)):
@@ -68,11 +74,13 @@ def read(name: str, folder: Folder) -> Stage:
 
 
 def _settled(install: Install, folder: Folder) -> Install:
-    """Returns the install with the indexes that the user has named. If there are none, doubts about its
-    index raise ValueError."""
-    named = [(indexes.MAIN, folder.index_url)] if folder.index_url else []
-    named += [(indexes.EXTRA, url) for url in folder.extra_index_urls]
-    if install.doubts and not named:
+    """Returns the install with the indexes that the user has named added.
+
+    Raises ValueError if the user named none and the install has unresolved index hints.
+    """
+    user_sources = [(indexes.MAIN, folder.index_url)] if folder.index_url else []
+    user_sources += [(indexes.EXTRA, url) for url in folder.extra_index_urls]
+    if install.doubts and not user_sources:
         raise ValueError(
             f"cannot tell which package index to use: {'; '.join(install.doubts[:_MAX_DOUBTS_SHOWN])}. "
             "The default index may have a stranger's package of the same name, so nothing was installed. "
@@ -82,17 +90,19 @@ def _settled(install: Install, folder: Folder) -> Install:
     if install.doubts:  # The wheels that --no-index relies on may be what is missing.
         install = install._replace(
             arguments=tuple(word for word in install.arguments if word != indexes.NO_INDEX),
-            sources=tuple(each for each in install.sources if each[0] != indexes.NO_INDEX),
+            sources=tuple(source for source in install.sources if source[0] != indexes.NO_INDEX),
         )
-    named += indexes.trust(url for _, url in named)
-    arguments = (*install.arguments, *(word for option in named for word in option))
-    return install._replace(arguments=arguments, sources=(*install.sources, *named), doubts=())
+    user_sources += indexes.trust(url for _, url in user_sources)
+    arguments = list(install.arguments)
+    for option in user_sources:
+        arguments += option
+    return install._replace(arguments=tuple(arguments), sources=(*install.sources, *user_sources), doubts=())
 
 
 def _dockerfile_in(root: Path) -> Path:
-    """Docker falls back on the name in small letters."""
-    usual, small = root / "Dockerfile", root / "dockerfile"
-    return small if os.path.isfile(small) and not os.path.exists(usual) else usual
+    """Returns the path of the folder's Dockerfile. Like Docker, falls back on the lower-case name."""
+    usual, lower_case = root / "Dockerfile", root / "dockerfile"
+    return lower_case if os.path.isfile(lower_case) and not os.path.exists(usual) else usual
 
 
 def _text(file: Path) -> str:
@@ -105,18 +115,23 @@ def _text(file: Path) -> str:
 
 
 def _default(name: str) -> str:
-    """The Dockerfile of a folder that has none."""
+    """Returns the text of the Dockerfile for a folder that has none."""
     base = name if _is_python(name) else "python"
     return f"FROM {base}\nWORKDIR /app\nCOPY . .\n"
 
 
 def _is_python(image: str) -> bool:
-    """Mirrors, such as public.ecr.aws/docker/library/python, count too."""
+    """Returns whether the name is the `python` image or a mirror, such as
+    public.ecr.aws/docker/library/python.
+    """
     return posixpath.basename(normalize(image)).startswith("python:")
 
 
 class _Reader:
-    """Methods raise ValueError and OSError."""
+    """Applies a Dockerfile's instructions, one by one, to its stages.
+
+    Methods raise ValueError and OSError.
+    """
 
     def __init__(self, context: Context, build_args: Mapping[str, str]) -> None:
         self._context = context
@@ -125,9 +140,10 @@ class _Reader:
         self._count = 0
         self._declared: set[str] = set()
         self._renamed: dict[str, tuple[str, File]] = {}
-        """By destination, the files that this stage copied to no known directory, with their names."""
+        """The (source name, file) of each file that this stage copied to no known directory, by destination.
+        """
         self.stages: dict[str, Stage] = {}
-        """By name and by number."""
+        """The stages so far, by name and by number."""
 
     def apply(self, instruction: Instruction) -> None:
         self._check(instruction)
@@ -167,6 +183,10 @@ class _Reader:
         self._correct_copies()
 
     def finish(self, target: str, *, has_dockerfile: bool) -> Stage:
+        """Completes and returns the last stage.
+
+        Raises ValueError if it has no FROM or `target` is unknown.
+        """
         stage = self._stage
         if stage is self._preamble:
             raise ValueError("it has no FROM")
@@ -176,14 +196,14 @@ class _Reader:
         may_lack_packages = stage.skipped and not any(install.files for install in stage.installs)
         if (may_lack_packages or not has_dockerfile) and self._context.matching(REQUIREMENTS):
             self._install_requirements(has_dockerfile=has_dockerfile)
-        stage.skipped += [f"RUN pip uninstall ({place})" for place in stage.uninstalls.values()]
+        stage.skipped += [f"RUN pip uninstall ({location})" for location in stage.uninstalls.values()]
         ignored = [name for name in self._build_args if name not in self._declared]
         unused = [
             f"--build-arg {name}, for which there is no ARG"
             for name in ignored
             if doubts.names_an_index(name, stage)
         ]
-        stage.installs = [each._replace(doubts=(*each.doubts, *unused)) for each in stage.installs]
+        stage.installs = [install._replace(doubts=(*install.doubts, *unused)) for install in stage.installs]
         stage.skipped += [
             f"the link {path}, which leads to no file of the folder" for path in self._context.outside
         ]
@@ -204,7 +224,7 @@ class _Reader:
         self._stage.skipped.append(f"{what} (line {instruction.line})")
 
     def _skip_and_search(self, what: str, instruction: Instruction) -> None:
-        """For an instruction that may bring settings of pip along."""
+        """Skips an instruction that may bring pip settings along, and searches it for index hints."""
         self._skip(what, instruction)
         self._search(what, instruction)
 
@@ -248,7 +268,7 @@ class _Reader:
             self._note_if_missing(name, text, has_default=bool(has_default))
 
     def _note_if_missing(self, name: str, text: str, *, has_default: bool) -> None:
-        """`text` is the ARG line that declares the name."""
+        """Records whether the variable is empty for lack of a build argument. `text` is the ARG line."""
         stage, value = self._stage, self._stage.variables.get(name, "")
         if value or name in self._build_args:
             stage.missing.pop(name, None)
@@ -265,7 +285,7 @@ class _Reader:
         words, variables = instruction.exec_form(), self._stage.variables
         if words is None:
             return dockerfile.words(instruction.text, variables)
-        return [dockerfile.word(each, variables) for each in words]
+        return [dockerfile.word(word, variables) for word in words]
 
     def _add_volumes(self, instruction: Instruction) -> None:
         stage = self._stage
@@ -284,7 +304,7 @@ class _Reader:
         for option, value in instruction.options:
             if option == "mount":
                 settings = dockerfile.word(value, stage.variables).split(",")
-                self._mount(shell, dict(each.partition("=")[::2] for each in settings))
+                self._mount(shell, dict(setting.partition("=")[::2] for setting in settings))
         if skipped := commands.run(shell, script):
             self._skip(f"RUN {', '.join(skipped)}", instruction)
 
@@ -349,32 +369,35 @@ class _Reader:
         self, instruction: Instruction, source: str, origin: str, target: str
     ) -> Mapping[str, Tree]:
         """Returns what `source` matches in the stage `origin`, or in the folder if `origin` is empty."""
-        what = f"{instruction.keyword} to {target}"
+        description = f"{instruction.keyword} to {target}"
         if instruction.keyword == "ADD" and ("://" in source or source.endswith(_ARCHIVES)):
-            self._skip_and_search(what, instruction)
+            self._skip_and_search(description, instruction)
             return {}
         if not origin:
             return self._own(source)
         found = self._from_stage(self.stages[origin], source, target)
         if not found and not self.stages[origin].has_written(absolute("/", source)):
             # It comes from that stage's base image, or from a command that was left out.
-            self._search(what, instruction)
+            self._search(description, instruction)
         return found
 
     def _place(self, name: str, tree: Tree, target: str, *, into_directory: bool) -> None:
         """Puts a copied file, or the content of a copied directory, into the stage."""
         is_file = tree.get("") is not None
-        place = absolute(target, name) if is_file and into_directory else target
+        base_path = absolute(target, name) if is_file and into_directory else target
         for path, file in tree.items():
-            destination = absolute("/", place + path)
+            destination = absolute("/", base_path + path)
             put(self._stage.files, destination, file)
             self._stage.written.pop(destination, None)
-            if file and is_file and place == target:
+            if file and is_file and base_path == target:
                 self._renamed[target] = (name, file)
 
     def _correct_copies(self) -> None:
-        """A base image may have directories that we do not know of. If the Dockerfile goes on to use the
-        destination of a copied file as a directory, it was one, and the file belongs in it."""
+        """Moves copied files into their destination, if that turns out to be a directory.
+
+        A base image may have directories that are not known here. If the Dockerfile later uses the
+        destination of a copied file as a directory, it was one, and the file belongs inside it.
+        """
         stage = self._stage
         command = " ".join((*stage.entrypoint, *stage.command))
         for target, (name, file) in list(self._renamed.items()):
@@ -389,9 +412,10 @@ class _Reader:
         return found
 
     def _from_stage(self, origin: Stage, source: str, target: str) -> Mapping[str, Tree]:
-        """Returns the files of `origin` that `source` matches, and takes over that stage's packages.
+        """Returns the files of `origin` that `source` matches, and inherits that stage's packages.
 
-        Whatever else a real build would copy is those packages, or the work of a command that was left out.
+        Anything else that a real build would copy is either those packages or the output of a skipped
+        command.
         """
         stage, source = self._stage, absolute("/", source)
         stage.inherit_packages(origin)
@@ -400,9 +424,9 @@ class _Reader:
         for directory in subtree(dict.fromkeys(origin.directories), source):
             stage.add_directory(absolute("/", target + directory))
         for path in subtree(dict.fromkeys(origin.written), source):
-            place = absolute("/", target + path)
-            place = place if place.endswith(".conf") else absolute(place, "pip.conf")
-            stage.written[place] = origin.written[source.rstrip("/") + path]
+            destination = absolute("/", target + path)
+            destination = destination if destination.endswith(".conf") else absolute(destination, "pip.conf")
+            stage.written[destination] = origin.written[source.rstrip("/") + path]
         return matching(origin.files, source)
 
 
@@ -415,7 +439,7 @@ def _assignments(text: str, variables: Mapping[str, str]) -> dict[str, str]:
     name, *value = text.split(maxsplit=1)
     if "=" not in name and value:
         return {name: dockerfile.word(value[0], variables)}
-    pairs = [each.partition("=") for each in dockerfile.words(text, variables)]
+    pairs = [assignment.partition("=") for assignment in dockerfile.words(text, variables)]
     if not all(name and equals for name, equals, _ in pairs):
         raise ValueError("write ENV NAME=VALUE")
     return {name: value for name, _, value in pairs}

@@ -1,4 +1,4 @@
-"""Which image names stand for which folders: a JSON file that every world reads at each pull."""
+"""Maps image names to folders, in a JSON file that every world reads at each pull."""
 
 import fcntl
 import os
@@ -21,18 +21,18 @@ class Folder(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
 
     path: str
     dockerfile: str = ""
-    """Empty for the folder's own, which it need not have."""
+    """The Dockerfile's path; empty for the folder's own Dockerfile, which is optional."""
     target: str = ""
     build_args: dict[str, str] = {}
     index_url: str = ""
     """Replaces the Dockerfile's main index."""
     extra_index_urls: tuple[str, ...] = ()
     pip_variables: dict[str, str] = {}
-    """Those that chose an index in the user's shell, "" if unset. A world may have been started without."""
+    """The index variables from the user's shell, "" if unset. A world may have been started without them."""
 
 
 def checked_name(name: str) -> str:
-    """Returns the name as the registry stores it. Raises ImageError."""
+    """Validates an image name and returns it as the registry stores it. Raises ImageError."""
     full = normalize(name)
     if not _NAME.fullmatch(full):
         raise ImageError(f"{name!r} is not an image's name: write it as in your manifest, such as myshop:1.0")
@@ -40,7 +40,10 @@ def checked_name(name: str) -> str:
 
 
 class Registry:
-    """Methods raise ImageError. The file is replaced by a rename, so readers need no lock."""
+    """The file that maps image names to folders.
+
+    Methods raise ImageError. The file is replaced by a rename, so readers need no lock.
+    """
 
     def __init__(self, file: str) -> None:
         self._file = Path(file)
@@ -54,7 +57,7 @@ class Registry:
             raise ImageError(f"cannot read {self._file}: {error}; repair or delete it") from error
 
     def find(self, name: str) -> Folder | None:
-        """An exact name wins over one with `*` in its tag."""
+        """Returns the folder for an image name, or None. An exact name wins over one with `*` in its tag."""
         folders, full = self.read(), normalize(name)
         matching = (folder for pattern, folder in folders.items() if fnmatchcase(full, pattern))
         return folders.get(full) or next(matching, None)
@@ -73,15 +76,16 @@ class Registry:
 
     @contextmanager
     def _changing(self) -> Iterator[dict[str, Folder]]:
+        """Locks the file and yields its folders, then writes them back."""
         try:
             self._file.parent.mkdir(parents=True, exist_ok=True)
             with self._file.with_suffix(".lock").open("w") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX)
                 folders = self.read()
                 yield folders
-                fresh = self._file.with_suffix(".new")
-                fresh.touch(mode=0o600)  # A build argument may be a token.
-                fresh.write_bytes(msgspec.json.format(msgspec.json.encode(folders)) + b"\n")
-                os.replace(fresh, self._file)
+                temporary = self._file.with_suffix(".new")
+                temporary.touch(mode=0o600)  # A build argument may be a token.
+                temporary.write_bytes(msgspec.json.format(msgspec.json.encode(folders)) + b"\n")
+                os.replace(temporary, self._file)
         except (OSError, UnicodeError) as error:
             raise ImageError(f"cannot write {self._file}: {error}") from error

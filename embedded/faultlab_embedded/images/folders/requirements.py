@@ -1,4 +1,4 @@
-"""Follows pip's references to local files: requirements files, those that they name, projects and wheels."""
+"""Follows pip's references to local files: requirements files (also nested ones), projects and wheels."""
 
 import posixpath
 import re
@@ -13,7 +13,7 @@ from faultlab_embedded.images.folders.indexes import Option
 FILE_OPTIONS = ("-r", "--requirement", "-c", "--constraint")
 PROJECT_OPTIONS = ("", "-e", "--editable")
 VARIABLE = re.compile(r"\$\{([A-Z0-9_]+)\}")
-"""The only form that pip replaces in a requirements file."""
+"""The only form of variable that pip expands in a requirements file."""
 _OPTIONS_WITH_VALUE = (*FILE_OPTIONS, "-e", "--editable", "--no-binary", "--only-binary", "--use-feature")
 
 Find = Callable[[str], Mapping[str, Tree]]
@@ -22,7 +22,7 @@ Find = Callable[[str], Mapping[str, Tree]]
 
 @dataclass
 class Inputs:
-    """What one `pip install` reads."""
+    """The local files, index options and variables that one `pip install` reads."""
 
     find: Find
     directory: str
@@ -30,9 +30,9 @@ class Inputs:
     sources: list[Option] = field(default_factory=list)
     """The index options in its requirements files, except for folders of wheels that are in `files`."""
     variables: set[str] = field(default_factory=set)
-    """Those that its requirements files use."""
+    """The names of the environment variables that the requirements files use."""
     names: set[str] = field(default_factory=set)
-    """Of the packages that they list."""
+    """The normalized names of the packages that the requirements files list."""
     _followed: set[str] = field(default_factory=set)
 
     def add(self, option: str, pattern: str) -> list[str]:
@@ -42,7 +42,7 @@ class Inputs:
         """
         found = self.find(pattern)
         for top, tree in found.items():
-            self.files |= {top + path or "/": each for path, each in tree.items()}
+            self.files |= {top + path or "/": member for path, member in tree.items()}
             file = tree.get("")
             if file and option in FILE_OPTIONS and top not in self._followed:
                 self._followed.add(top)
@@ -55,13 +55,13 @@ class Inputs:
             source = indexes.long_name(option)
             is_folder = source == indexes.LINKS and "://" not in value and not value.startswith("/")
             if is_folder and any(
-                self.add(option, absolute(each, value)) for each in (parent, self.directory)
+                self.add(option, absolute(base, value)) for base in (parent, self.directory)
             ):
                 continue
             if source:
                 self.sources.append((source, value))
             elif option in (*FILE_OPTIONS, *PROJECT_OPTIONS) and is_local(option, value):
-                # pip looks for a project from its working directory, and for a file from the file.
+                # pip resolves a project against its working directory, and a file against the referring file.
                 start = self.directory if option in PROJECT_OPTIONS else parent
                 self.add(option, absolute(start, value.partition("[")[0]))
             elif not option:
@@ -98,7 +98,7 @@ def package_name(requirement: str) -> str:
 
 
 def is_local(option: str, value: str) -> bool:
-    """Whether the value is a path, and not a package's name or a URL."""
+    """Returns whether the value is a path, rather than a package name or a URL."""
     if "://" in value:
         return False
     return (

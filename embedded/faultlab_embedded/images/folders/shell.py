@@ -1,4 +1,4 @@
-"""What the commands of one RUN line can see."""
+"""The shell state that the commands of one RUN line see."""
 
 import posixpath
 from dataclasses import dataclass, field
@@ -12,9 +12,11 @@ from faultlab_embedded.images.folders.stage import Stage
 
 @dataclass
 class Shell:
+    """The directory, variables and files that are visible while one RUN line is interpreted."""
+
     stage: Stage
     place: str
-    """For messages, such as `line 4`."""
+    """The location in the Dockerfile for messages, such as `line 4`."""
     directory: str
     variables: dict[str, str]
     missing: Missing
@@ -23,7 +25,7 @@ class Shell:
     heredoc: str = ""
     secret_files: list[str] = field(default_factory=list)
     unknown_variables: set[str] = field(default_factory=set)
-    """Those that get their value from a secret, or from a command that was left out."""
+    """The variables that get their value from a secret, or from a skipped command."""
 
     @property
     def files(self) -> Tree:
@@ -45,34 +47,42 @@ class Shell:
         return read_text(file.source) if file else None
 
     def doubt(self, what: str) -> None:
-        """Notes something on this line that may choose an index for later installs."""
+        """Records something on this line that may choose an index for later installs."""
         self.stage.doubts.append(f"{what} ({self.place})")
 
     def index_options(self, *, for_uv: bool) -> tuple[list[Option], list[str]]:
-        """Returns the options that pip.conf files and variables give an install now, and the doubts about
-        them. uv gets pip's settings too: they show which index the author wants."""
+        """Returns the (index options, index hints) that pip.conf files and variables now give an install.
+
+        uv gets pip's settings too, since they show which index the author wants.
+        """
         prefixes = ["/usr", "/usr/local", *self.stage.environments]
-        paths = [self.path(each) for each in indexes.configuration_paths(self.variables, self.home, prefixes)]
+        paths = [
+            self.path(candidate)
+            for candidate in indexes.configuration_paths(self.variables, self.home, prefixes)
+        ]
         texts = {path: text for path in paths if (text := self.read(path)) is not None}
-        doubts = [f"{path}, which is not a valid pip.conf" for path in texts if _is_invalid(texts[path])]
-        options = indexes.pip_options([] if doubts else texts.values(), self.variables)
+        hints = [f"{path}, which is not a valid pip.conf" for path in texts if _is_invalid(texts[path])]
+        options = indexes.pip_options([] if hints else texts.values(), self.variables)
         if for_uv:
             options += indexes.uv_options(self.variables)
         for name, argument in self.missing.items():
             if indexes.is_index_variable(name, of_any_tool=for_uv) and not self.variables.get(name):
-                doubts.append(missing_arguments.describe(name, argument))
+                hints.append(missing_arguments.describe(name, argument))
         if paths and self.variables.get("PIP_CONFIG_FILE") and paths[-1] not in texts:
-            doubts.append(f"PIP_CONFIG_FILE names {paths[-1]}, which is not among the image's files")
+            hints.append(f"PIP_CONFIG_FILE names {paths[-1]}, which is not among the image's files")
         if all(option == indexes.TRUSTED for option, _ in options):
-            doubts += [
+            hints += [
                 f"{path}, which may be meant for this user" for path in self._other_configurations(paths)
             ]
-        return options, doubts
+        return options, hints
 
     def _other_configurations(self, known: list[str]) -> list[str]:
-        """Returns the pip.conf files with an index that lie in another home or environment than the one
-        that we assume. A copy of the whole folder may bring one along that nothing reads."""
-        found = []
+        """Returns the pip.conf files that name an index but lie in an unexpected home or environment.
+
+        `known` are the expected paths. A copy of the whole folder may also bring along a file that nothing
+        reads.
+        """
+        found: list[str] = []
         for path in {**self.files, **self.stage.written}:
             if not path.endswith("/pip.conf") or path in known:
                 continue

@@ -1,4 +1,4 @@
-"""What the instructions of a Dockerfile's stage add up to."""
+"""The result of interpreting one stage of a Dockerfile."""
 
 import posixpath
 from collections.abc import Mapping, Sequence
@@ -18,28 +18,30 @@ class Install(NamedTuple):
     """One `pip install`."""
 
     arguments: tuple[str, ...]
-    """Paths are relative to `directory`."""
+    """pip's arguments. Paths are relative to `directory`."""
     directory: str
     files: Tree
-    """Only those that pip will read, so that a change to any other installs nothing."""
+    """Only the files that pip will read, so that changing any other file causes no reinstall."""
     sources: tuple[Option, ...]
     """The index options among the arguments and in the requirements files, by their long names."""
     variables: Mapping[str, str]
-    """For pip's environment."""
+    """The variables to add to pip's environment."""
     doubts: tuple[str, ...]
-    """What may have chosen another index in a real build. With any of them, the install is refused."""
+    """Hints that a real build may have chosen another index. An install with any hint is refused."""
     uninstalls: tuple[str, ...] = ()
     """The packages to remove first."""
 
 
 @dataclass
 class Stage:
+    """The files, installs and settings that a Dockerfile's stage has accumulated."""
+
     python: str = ""
-    """The tag of the `python` image that it is based on; empty if it names none."""
+    """The tag of the `python` base image; empty if the stage names none."""
     files: Tree = field(default_factory=dict)
     installs: list[Install] = field(default_factory=list)
     environments: list[str] = field(default_factory=list)
-    """The paths at which it expects a virtual environment with its packages."""
+    """The paths at which the image expects a virtual environment with its packages."""
     env: dict[str, str] = field(default_factory=lambda: {"PATH": STANDARD_PATH})
     args: dict[str, str] = field(default_factory=dict)
     missing: Missing = field(default_factory=dict)
@@ -53,22 +55,25 @@ class Stage:
     stop_signal: str = "SIGTERM"
     volumes: list[str] = field(default_factory=list)
     skipped: list[str] = field(default_factory=list)
-    """What a real build would have done besides, such as `RUN apt-get install (line 4)`."""
+    """The steps of a real build that were skipped, such as `RUN apt-get install (line 4)`."""
     directories: set[str] = field(default_factory=set)
-    """Those that a real build has besides `files`, such as /opt. They only decide where COPY puts a file."""
+    """Directories that a real build has besides `files`, such as /opt.
+
+    They only decide where COPY puts a file.
+    """
     written: dict[str, str] = field(default_factory=dict)
     """The text of the pip.conf files that the Dockerfile itself writes, by path."""
     doubts: list[str] = field(default_factory=list)
-    """What was left out and may choose the index of later installs."""
+    """Descriptions of the skipped steps that may choose the index of later installs."""
     wanted_indexes: dict[str, str] = field(default_factory=dict)
     """Indexes that later installs must use, each with the file or variable that names it."""
     earlier_sources: list[tuple[Option, ...]] = field(default_factory=list)
-    """The index options of commands that made wheels or were left out, for the installs that replace them."""
+    """The index options of commands that built wheels or were skipped, for the installs that replace them."""
     makes_wheels: bool = False
     uninstalls: dict[str, str] = field(default_factory=dict)
     """The packages to remove before the next install, each with the line that says so."""
     skipped_uninstall: str = ""
-    """The line of a `pip uninstall` that was left out."""
+    """The line of a `pip uninstall` that was skipped."""
 
     @property
     def variables(self) -> dict[str, str]:
@@ -76,7 +81,7 @@ class Stage:
 
     @property
     def account(self) -> tuple[str, int]:
-        """The user's name, which is empty for root and if the Dockerfile gives a number, and its ID."""
+        """The user's (name, uid). The name is empty for root, and if the Dockerfile gives a number."""
         if self.user.isdecimal() and len(self.user) < 10:
             return "", int(self.user)
         uid = self.uids.get(self.user, FIRST_UID)
@@ -100,21 +105,23 @@ class Stage:
         return path == "/" or path in self.directories
 
     def has_written(self, path: str) -> bool:
-        """Whether the Dockerfile wrote a pip.conf at or below this path."""
+        """Returns whether the Dockerfile wrote a pip.conf at or below this path."""
         return bool(subtree(dict.fromkeys(self.written), path))
 
     def note_sources(self, options: Sequence[Option]) -> None:
+        """Adds the options to `earlier_sources`, if they choose an index and are new."""
         chooses = any(option != indexes.TRUSTED for option, _ in options)
         if chooses and tuple(options) not in self.earlier_sources:
             self.earlier_sources.append(tuple(options))
 
     def note_wanted(self, address: str, where: str) -> None:
+        """Records that later installs must use this index, unless it is PyPI. `origin` names it."""
         if not indexes.PYPI.match(address):
             self.wanted_indexes.setdefault(indexes.identity(address), where)
 
     def inherit_packages(self, origin: "Stage") -> None:
-        """Takes over what another stage installed, and all that is known about its indexes."""
-        self.installs += [each for each in origin.installs if each not in self.installs]
+        """Inherits another stage's installs, and all that is known about its indexes."""
+        self.installs += [install for install in origin.installs if install not in self.installs]
         self.skipped = list(dict.fromkeys([*origin.skipped, *self.skipped]))
         self.doubts = list(dict.fromkeys([*origin.doubts, *self.doubts]))
         self.wanted_indexes |= origin.wanted_indexes

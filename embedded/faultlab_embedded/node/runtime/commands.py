@@ -17,9 +17,9 @@ LINGER_S = 1.0
 
 
 async def run(launcher: Launcher, pid: int, extra: Extra, timeout_s: float) -> tuple[int, str]:
-    """Runs a command beside `pid` without input: its exit code and the end of its output.
+    """Runs a command without input in the container of `pid`. Returns (exit code, tail of its output).
 
-    Raises StartFailed, and TimeoutError after killing it.
+    Raises StartFailed, or TimeoutError after killing the command.
     """
     collected = bytearray()
 
@@ -27,12 +27,12 @@ async def run(launcher: Launcher, pid: int, extra: Extra, timeout_s: float) -> t
         collected.extend(data)
         del collected[:-KEPT_OUTPUT_BYTES]
 
-    started = await launcher.execute(pid, extra, collect)
+    process = await launcher.execute(pid, extra, collect)
     try:
         async with asyncio.timeout(timeout_s):
-            code = await started.exited
+            code = await process.exited
     except (TimeoutError, asyncio.CancelledError):
-        started.kill_group()
+        process.kill_group()
         raise
     return code, collected.decode(errors="replace")
 
@@ -68,7 +68,7 @@ class Command:
             self._input.resize(columns, rows)
 
     async def hang_up(self) -> None:
-        """Ends the program, and what it started in its session."""
+        """Ends the program and every process in its session."""
         await end_session(self._process.pid)
 
     def close(self) -> None:
@@ -79,13 +79,13 @@ class Command:
 
 
 async def start(launcher: Launcher, pid: int, extra: Extra, *, stdin: bool, terminal: bool) -> Command:
-    """Starts a program beside `pid`. Raises StartFailed, or OSError if no terminal is available."""
-    ends = stdio.Ends.terminal() if terminal else stdio.Ends.pipes(stdin=stdin)
+    """Starts a command in the container of `pid`. Raises StartFailed, or OSError if no terminal is free."""
+    streams = stdio.Ends.terminal() if terminal else stdio.Ends.pipes(stdin=stdin)
     try:
-        process = await launcher.converse(pid, extra, ends.theirs, terminal=terminal)
+        process = await launcher.converse(pid, extra, streams.theirs, terminal=terminal)
     except BaseException:
-        ends.close_ours()
+        streams.close_ours()
         raise
     finally:
-        ends.close_theirs()
-    return Command(process, ends.input(), ends.outputs)
+        streams.close_theirs()
+    return Command(process, streams.input(), streams.outputs)

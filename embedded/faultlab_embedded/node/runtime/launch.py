@@ -22,8 +22,10 @@ from faultlab_embedded.node.runtime.syscalls import memfd_create
 
 START_TIMEOUT_S = 60.0
 CREATED_S = 0.05
-"""How long a created container waits before its program runs, like one between runc's `create` and `start`.
-An agent that keeps the member down attaches in that time."""
+"""How long a created container waits before its program runs, as between runc's `create` and `start`.
+
+An agent that keeps the member down attaches during that time.
+"""
 _SHIM = str(Path(__file__).with_name("shim.py"))
 _CHUNK = 65536
 
@@ -34,12 +36,12 @@ Created = Callable[[int], None]
 
 
 class StartFailed(Exception):
-    """The process could not become its program; the message says why, as a container runtime would."""
+    """A process could not execute its program. The message says why, as a container runtime would."""
 
 
 @dataclass(frozen=True, slots=True)
 class Launch:
-    """A container to start. Descriptors in `namespaces` stay the caller's."""
+    """The specification of a container to start. The caller still owns the descriptors in `namespaces`."""
 
     argv: Sequence[str]
     env: Mapping[str, str]
@@ -62,7 +64,7 @@ class Launch:
 
 @dataclass(frozen=True, slots=True)
 class Extra:
-    """A process to start in a container that runs."""
+    """The specification of an additional process in a running container."""
 
     argv: Sequence[str]
     env: Mapping[str, str]
@@ -84,7 +86,7 @@ class Extra:
 
 @dataclass(slots=True)
 class Process:
-    """A started process: its PID as the node sees it, and its exit code when there is one."""
+    """A started process: its PID as the node sees it, and a future of its exit code."""
 
     pid: int
     exited: asyncio.Future[int]
@@ -92,19 +94,19 @@ class Process:
     """The container's standard input, if any; closed by the task that waits for its exit."""
 
     def signal(self, number: int) -> None:
-        """Sends a signal to the process and, where it leads one, to its group. Ended ones ignore it."""
+        """Sends a signal to the process, unless it has exited."""
         if not self.exited.done():
             with suppress(ProcessLookupError):
                 os.kill(self.pid, number)
 
     def kill_group(self) -> None:
-        """SIGKILL to all that the process started and that did not leave its session."""
+        """Sends SIGKILL to the process's whole process group."""
         with suppress(ProcessLookupError):
             os.killpg(self.pid, signal.SIGKILL)
 
 
 class Launcher:
-    """Starts containers and processes in them. One for a world."""
+    """Starts containers, and further processes inside them. A world has one launcher."""
 
     def __init__(self, reaper: Reaper) -> None:
         self._reaper = reaper
@@ -126,17 +128,19 @@ class Launcher:
             "niceness": launch.niceness,
             "user": launch.user,
         }
-        ends = Ends.terminal() if launch.terminal else Ends.pipes(stdin=launch.stdin)
-        return await self._read_report(spec, dict(launch.namespaces), ends, output, created)
+        streams = Ends.terminal() if launch.terminal else Ends.pipes(stdin=launch.stdin)
+        return await self._read_report(spec, dict(launch.namespaces), streams, output, created)
 
     async def execute(self, pid: int, extra: Extra, output: Output) -> Process:
-        """Starts a process beside the one with `pid`, in all its namespaces. Raises StartFailed."""
+        """Starts a process in all namespaces of the process `pid`. Raises StartFailed."""
         with _namespaces_of(pid) as namespaces:
             return await self._read_report(extra.spec(), namespaces, Ends.pipes(stdin=False), output)
 
     async def converse(self, pid: int, extra: Extra, stdio: Stdio, *, terminal: bool) -> Process:
-        """The same for a process whose streams are the caller's. With `terminal` its input is one, and
-        becomes the one that controls it. Raises StartFailed."""
+        """Starts a process in all namespaces of `pid`, on the caller's streams. Raises StartFailed.
+
+        With `terminal`, its stdin is a terminal, which becomes its controlling terminal.
+        """
         with _namespaces_of(pid) as namespaces:
             return await self._start({**extra.spec(), "terminal": terminal}, namespaces, stdio)
 
@@ -175,26 +179,26 @@ class Launcher:
         stdio: Stdio,
         created: Created | None = None,
     ) -> Process:
-        """Descriptors in `namespaces` and `stdio` stay the caller's."""
-        with ExitStack() as ours:
+        """Runs the shim and waits until the program runs. The caller still owns `namespaces` and `stdio`."""
+        with ExitStack() as node_fds:
             status_read, status_write = os.pipe()
-            ours.callback(os.close, status_read)
-            gate = ours.enter_context(ExitStack())
-            with ExitStack() as shims:
+            node_fds.callback(os.close, status_read)
+            gate = node_fds.enter_context(ExitStack())
+            with ExitStack() as shim_fds:
                 passed = list(namespaces.values())
                 if created:
                     gate_read, gate_write = os.pipe()
-                    shims.callback(os.close, gate_read)
+                    shim_fds.callback(os.close, gate_read)
                     gate.callback(os.close, gate_write)
                     spec = {**spec, "gateFd": gate_read}
                     passed.append(gate_read)
-                shims.callback(os.close, status_write)
-                document = memfd_create("container")
-                shims.callback(os.close, document)
+                shim_fds.callback(os.close, status_write)
+                spec_fd = memfd_create("container")
+                shim_fds.callback(os.close, spec_fd)
                 spec = {**spec, "namespaces": namespaces, "statusFd": status_write}
-                os.write(document, json.dumps(spec).encode())
-                os.lseek(document, 0, os.SEEK_SET)
-                shim = self._spawn(document, status_write, stdio, passed)
+                os.write(spec_fd, json.dumps(spec).encode())
+                os.lseek(spec_fd, 0, os.SEEK_SET)
+                shim = self._spawn(spec_fd, status_write, stdio, passed)
             received = bytearray()
             try:
                 async with asyncio.timeout(START_TIMEOUT_S):
@@ -226,6 +230,10 @@ class Launcher:
         return shim.pid
 
     def _started(self, lines: list[str]) -> Process:
+        """Returns the process that the shim's status lines report.
+
+        Raises StartFailed if they report an error.
+        """
         pid = _pid_in(lines)
         error = next((line[6:] for line in lines if line.startswith("error ")), None)
         if pid is None:
@@ -238,8 +246,8 @@ class Launcher:
 
 @contextmanager
 def _namespaces_of(pid: int) -> Iterator[dict[str, int]]:
-    """Descriptors of all namespaces of a process. Raises StartFailed where it is gone."""
-    with ExitStack() as ours:
+    """Opens descriptors of all namespaces of a process. Raises StartFailed if the process is gone."""
+    with ExitStack() as opened:
         namespaces: dict[str, int] = {}
         try:
             kinds = ["net", "uts", "ipc", "pid", "mnt"]
@@ -247,7 +255,7 @@ def _namespaces_of(pid: int) -> Iterator[dict[str, int]]:
                 kinds.append("user")  # Last: entering it gives up the right to enter the others.
             for kind in kinds:
                 namespaces[kind] = os.open(f"/proc/{pid}/ns/{kind}", os.O_RDONLY | os.O_CLOEXEC)
-                ours.callback(os.close, namespaces[kind])
+                opened.callback(os.close, namespaces[kind])
         except FileNotFoundError as error:
             raise StartFailed(f"the container's process {pid} is gone") from error
         yield namespaces
@@ -258,7 +266,7 @@ def _pid_in(lines: list[str]) -> int | None:
 
 
 def _abandon(shim: int, received: bytearray) -> None:
-    """Kills a start that takes too long: the container if it exists already (the shim is gone then)."""
+    """Kills a start that takes too long: the container if it already exists, else the shim."""
     with suppress(ProcessLookupError):
         os.kill(_pid_in(received.decode(errors="replace").splitlines()) or shim, signal.SIGKILL)
 
@@ -271,11 +279,11 @@ async def _read(fd: int, data: bytearray, until: bytes | None = None) -> None:
 
     def readable() -> None:
         try:
-            piece = os.read(fd, _CHUNK)
+            chunk = os.read(fd, _CHUNK)
         except BlockingIOError:
             return
-        data.extend(piece)
-        if (not piece or (until and until in data)) and not done.done():
+        data.extend(chunk)
+        if (not chunk or (until and until in data)) and not done.done():
             done.set_result(None)
 
     loop.add_reader(fd, readable)
@@ -292,14 +300,14 @@ def _read_stream(fd: int, name: str, output: Output) -> None:
 
     def readable() -> None:
         try:
-            piece = os.read(fd, _CHUNK)
+            chunk = os.read(fd, _CHUNK)
         except BlockingIOError:
             return
         except OSError:  # EIO: nobody has the terminal open any more
-            piece = b""
-        if not piece:
+            chunk = b""
+        if not chunk:
             loop.remove_reader(fd)
             os.close(fd)
-        output(name, piece)
+        output(name, chunk)
 
     loop.add_reader(fd, readable)

@@ -24,7 +24,7 @@ _SKIP_AND_SUCCEED = 0x0005_0000  # SECCOMP_RET_ERRNO with the error 0
 
 
 def is_the_only_user() -> bool:
-    """Whether this process is root in a user namespace that has no other user ID."""
+    """Returns whether this process is root in a user namespace that has no other user ID."""
     with open("/proc/self/uid_map", "rb") as file:
         fields = file.read().split()
     return os.getuid() == 0 and fields[2:] == [b"1"]

@@ -1,4 +1,4 @@
-"""Probes, from the node's address: a cut between pods never reaches them."""
+"""Container probes. They are sent from the node's address, so a partition between pods never affects them."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from faultlab_embedded.node.runtime.launch import StartFailed
 
 Object = Mapping[str, Any]
 Execute = Callable[[list[str], float], Awaitable[tuple[int, str]]]
-"""Runs a command in the container within so many seconds: exit code and output. Raises TimeoutError."""
+"""Runs a command in the container with a timeout. Returns (exit code, output), or raises TimeoutError."""
 EAGER_PERIODS = 10
-"""A container that has failed this many probes is no longer probed between them."""
+"""A container that has failed this many periodic probes is no longer probed eagerly between them."""
 _EAGER_PAUSE_S = 0.04
 _EAGER_TURN_S = 0.02
 """Limits the node to 50 eager probes a second, however many pods start."""
@@ -34,7 +34,7 @@ class Timing:
 
     @classmethod
     def of(cls, probe: Object) -> Timing:
-        """Kubernetes' defaults where the probe says nothing."""
+        """Reads a probe's timing, with Kubernetes' defaults for missing fields."""
         return cls(
             delay=float(probe.get("initialDelaySeconds") or 0),
             period=float(probe.get("periodSeconds") or 10),
@@ -46,14 +46,14 @@ class Timing:
 
 @dataclass(slots=True)
 class Streak:
-    """Counts answers in a row and says when they add up to a verdict. Pure."""
+    """Counts a probe's consecutive successes and failures, and compares them with its thresholds."""
 
     timing: Timing
     _good: int = 0
     _bad: int = 0
 
     def add(self, good: bool) -> bool | None:
-        """True or False once the threshold is reached (and on every answer after it), else None."""
+        """Records one attempt. Returns True or False while the matching threshold is reached, else None."""
         if good:
             self._good, self._bad = self._good + 1, 0
             return True if self._good >= self.timing.success else None
@@ -62,12 +62,12 @@ class Streak:
 
 
 def port_number(container: Object, port: int | str) -> int:
-    """A probe's port; a name is looked up in the container's ports. Raises ValueError."""
+    """Resolves a probe's port, looking up a name in the container's ports. Raises ValueError."""
     if isinstance(port, int) or str(port).isdigit():
         return int(port)
-    for entry in container.get("ports") or ():
-        if entry.get("name") == port:
-            return int(entry["containerPort"])
+    for declared in container.get("ports") or ():
+        if declared.get("name") == port:
+            return int(declared["containerPort"])
     raise ValueError(f"port {port!r} is not a named port of container {container['name']!r}")
 
 
@@ -84,22 +84,23 @@ class Target:
 async def verdicts(
     probe: Object, target: Target, failed: Callable[[str], None], eager_turns: asyncio.Lock | None = None
 ) -> AsyncIterator[bool]:
-    """Probes for ever, and yields whenever a threshold is reached. `failed` hears why each failure failed.
+    """Probes until cancelled, and yields success or failure whenever a threshold is reached.
 
-    With `eager_turns`, the first success need not wait for its period. That applies only to an HTTP probe
-    with Kubernetes' shortest period, one second. The additional probes never count as failures.
+    `on_failure` receives the reason for each failed attempt. With `eager_lock`, the first success need not
+    wait for its period. That applies only to an HTTP probe with Kubernetes' shortest period, one second. The
+    additional attempts never count as failures.
     """
     timing = Timing.of(probe)
     streak = Streak(timing)
     eager_periods = EAGER_PERIODS if timing.period == 1 and "httpGet" in probe else 0
     await asyncio.sleep(timing.delay)
     while True:
-        good, why = await ask(probe, target)
-        if not good:
-            failed(why)
-        if (verdict := streak.add(good)) is not None:
-            yield verdict
-        eager_periods = 0 if good else eager_periods - 1
+        succeeded, reason = await ask(probe, target)
+        if not succeeded:
+            failed(reason)
+        if (result := streak.add(succeeded)) is not None:
+            yield result
+        eager_periods = 0 if succeeded else eager_periods - 1
         if eager_turns is not None and eager_periods > 0:
             await _await_success(probe, target, eager_turns, timing.period)
         else:
@@ -107,19 +108,19 @@ async def verdicts(
 
 
 async def _await_success(probe: Object, target: Target, turns: asyncio.Lock, within_s: float) -> None:
-    """Returns when the probe has succeeded, or the time is over."""
+    """Probes rapidly until the probe succeeds or the timeout expires."""
     with suppress(TimeoutError):
         async with asyncio.timeout(within_s):
-            good = False
-            while not good:
+            succeeded = False
+            while not succeeded:
                 await asyncio.sleep(_EAGER_PAUSE_S)
                 async with turns:
                     await asyncio.sleep(_EAGER_TURN_S)
-                good, _ = await ask(probe, target)
+                succeeded, _ = await ask(probe, target)
 
 
 async def ask(probe: Object, target: Target) -> tuple[bool, str]:
-    """One probe: whether it succeeded, and why not. Takes at most the probe's timeout."""
+    """Runs a probe once, within its timeout. Returns (whether it succeeded, the reason if it did not)."""
     timeout = Timing.of(probe).timeout
     try:
         if action := probe.get("httpGet"):
@@ -138,17 +139,22 @@ async def ask(probe: Object, target: Target) -> tuple[bool, str]:
 
 
 async def http_status(action: Object, target: Target, timeout: float) -> int:
-    """The status of an `httpGet`. Raises TimeoutError, ValueError, OSError, aiohttp.ClientError."""
+    """Sends an `httpGet` action and returns the response's status.
+
+    Raises TimeoutError, ValueError, OSError or aiohttp.ClientError.
+    """
     scheme = str(action.get("scheme") or "HTTP").lower()
     port = port_number(target.container, action["port"])
     path = "/" + str(action.get("path") or "/").lstrip("/")
-    headers = {entry["name"]: entry["value"] for entry in action.get("httpHeaders") or ()}
+    headers = {header["name"]: header["value"] for header in action.get("httpHeaders") or ()}
     headers.setdefault("User-Agent", "kube-probe/embedded")
     host = str(action.get("host") or target.address)
     url = f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}{path}"
     limit = aiohttp.ClientTimeout(total=timeout)
-    async with target.http.get(url, headers=headers, timeout=limit, ssl=False, allow_redirects=False) as got:
-        return got.status
+    async with target.http.get(
+        url, headers=headers, timeout=limit, ssl=False, allow_redirects=False
+    ) as response:
+        return response.status
 
 
 async def _connect(action: Object, container: Object, address: str, timeout: float) -> tuple[bool, str]:

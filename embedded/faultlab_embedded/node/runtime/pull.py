@@ -24,8 +24,10 @@ class Puller:
     async def pull(
         self, name: str, volumes: Sequence[str], event: Event, env: Mapping[str, str] | None = None
     ) -> Image:
-        """Returns the image for a container that will write to `volumes`, with the packages that its `env`
-        asks for. Raises ImageError."""
+        """Returns the image for a container that will write to `volumes`. Raises ImageError.
+
+        The image includes the Python packages that `env` requests.
+        """
         began, pulled = time.monotonic(), False
 
         def on_pulling() -> None:
@@ -34,8 +36,8 @@ class Puller:
             event("Pulling", f'Pulling image "{name}"')
 
         image = await self._find(name, volumes, on_pulling)
-        if self._client is not None and (wanted := wanted_by(image.installer, env or {})):
-            image = await _with_packages(self._client, image, wanted, on_pulling)
+        if self._client is not None and (package_request := wanted_by(image.installer, env or {})):
+            image = await _with_packages(self._client, image, package_request, on_pulling)
         message = f'Container image "{name}" already present on machine'
         if pulled:
             message = f'Successfully pulled image "{name}" in {time.monotonic() - began:.3f}s'
@@ -52,7 +54,7 @@ class Puller:
             image = await self._client.resolve(name, volumes, on_pulling)
         except UnknownImage as error:
             raise UnknownImage(
-                ", ".join([str(error), *(each.pattern for each in self._fixed.images)])
+                ", ".join([str(error), *(fixed.pattern for fixed in self._fixed.images)])
             ) from None
         if image.contents:
             return image  # A script that its requirements lack must not be found among the lab's.
@@ -65,7 +67,11 @@ class Puller:
 async def _with_packages(
     client: ImageClient, image: Image, wanted: Wanted, on_pulling: Callable[[], None]
 ) -> Image:
-    """The container starts without them too: its index may be inside the world, where only it can ask."""
+    """Installs the requested packages and returns the image with them, or with the error in its `env`.
+
+    The container starts even without the packages: its index may be inside the world, where only the
+    container can reach it.
+    """
     try:
         folder = await client.install(wanted, on_pulling)
     except ImageError as error:

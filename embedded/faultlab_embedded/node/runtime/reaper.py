@@ -15,7 +15,10 @@ _KEPT_EXITS = 1024
 
 
 class Reaper:
-    """Waits for any child, tells who asked. `install` once, on the event loop that owns SIGCHLD."""
+    """Reaps all children and delivers their exit codes.
+
+    Call `install` once, on the loop that owns SIGCHLD.
+    """
 
     def __init__(self) -> None:
         self._awaited: dict[int, asyncio.Future[int]] = {}
@@ -27,9 +30,9 @@ class Reaper:
         self.reap()
 
     def exit_code(self, pid: int) -> asyncio.Future[int]:
-        """The child's exit code (128 + N if signal N ended it), as soon as it is known.
+        """Returns a future of the child's exit code (128 + N if signal N ended it).
 
-        A child that ended before anyone asked is remembered, up to 1024 of them, the oldest forgotten first.
+        The codes of children that exit before this call are remembered, up to the latest 1024.
         """
         future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         if pid in self._early:

@@ -44,8 +44,9 @@ class Bind:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The layout of a container's root: directories to expand, entries to leave out, and the binds with their
-    real targets."""
+    """The layout of a container's root: directories to expand, entries to omit, and binds with resolved
+    targets.
+    """
 
     expand: frozenset[str]
     omit: frozenset[str]
@@ -53,11 +54,11 @@ class Plan:
 
 
 Stat = Callable[[str], int | None]
-"""A path of the host -> its st_mode without following a symbolic link, None if there is no such entry."""
+"""Returns a host path's st_mode without following a symbolic link, or None if it does not exist."""
 
 
 def host_mode(path: str) -> int | None:
-    """The `Stat` of the running system."""
+    """Returns a path's st_mode on the running system, or None. The default `Stat`."""
     try:
         return os.lstat(path).st_mode
     except (FileNotFoundError, NotADirectoryError):
@@ -70,53 +71,53 @@ def plan(
     mode: Stat = host_mode,
     readlink: Callable[[str], str] = os.readlink,
 ) -> Plan:
-    """Decides how to make every mount point exist. Pure but for what `mode` and `readlink` ask of the host.
+    """Plans how to make every mount point exist. It only reads the host, through `mode` and `readlink`.
 
-    `keep_visible`: host directories (interpreter, project) that stay visible read-only even where a mount
+    `keep_visible` are host directories (interpreter, project) that stay visible read-only, even where a mount
     or one of the container's own directories would cover them.
     """
     expand: set[str] = {"/"}
     omit: set[str] = set()
-    placed = [_place(bind, expand, omit, mode, readlink) for bind in binds]
-    covers = [*OWN_DIRECTORIES, *(bind.target for bind in placed if bind.directory)]
+    resolved = [_place(bind, expand, omit, mode, readlink) for bind in binds]
+    covers = [*OWN_DIRECTORIES, *(bind.target for bind in resolved if bind.directory)]
     for path in sorted(set(keep_visible)):
         covered = any(path == cover or path.startswith(cover.rstrip("/") + "/") for cover in covers)
         if covered and mode(path) is not None:
-            placed.append(Bind(path, path, directory=True, read_only=True))
-    placed.sort(key=lambda bind: bind.target.count("/"))
-    return Plan(frozenset(expand), frozenset(omit), tuple(placed))
+            resolved.append(Bind(path, path, directory=True, read_only=True))
+    resolved.sort(key=lambda bind: bind.target.count("/"))
+    return Plan(frozenset(expand), frozenset(omit), tuple(resolved))
 
 
 def _place(bind: Bind, expand: set[str], omit: set[str], mode: Stat, readlink: Callable[[str], str]) -> Bind:
-    """Walks to `bind.target` on the host and notes what has to be expanded so that it can be mounted on."""
+    """Resolves `bind.target` on the host, and adds to `expand` and `omit` what its mount point needs."""
     target = os.path.normpath("/" + bind.target.lstrip("/"))
     if target == "/":
         raise RootError(
             f"mountPath {bind.target!r}: a volume cannot replace the root; choose a directory in it"
         )
     for _ in range(_MAX_SYMLINKS):
-        parts = target.strip("/").split("/")
+        components = target.strip("/").split("/")
         walked = ""
-        for index, part in enumerate(parts):
-            parent, walked = walked or "/", f"{walked}/{part}"
-            last = index == len(parts) - 1
+        for index, component in enumerate(components):
+            parent, walked = walked or "/", f"{walked}/{component}"
+            last = index == len(components) - 1
             if walked in OWN_DIRECTORIES:
                 return Bind(bind.source, target, bind.directory, bind.read_only)
-            found = mode(walked)
-            if found is not None and S_ISLNK(found) and not last:
-                rest = "/".join(parts[index + 1 :])
+            st_mode = mode(walked)
+            if st_mode is not None and S_ISLNK(st_mode) and not last:
+                rest = "/".join(components[index + 1 :])
                 target = os.path.normpath(os.path.join(parent, readlink(walked), rest))
                 break
-            if found is None or S_ISLNK(found):
+            if st_mode is None or S_ISLNK(st_mode):
                 _expand_down_to(parent, expand)
                 omit.add(walked)
                 return Bind(bind.source, target, bind.directory, bind.read_only)
-            if not last and not S_ISDIR(found):
+            if not last and not S_ISDIR(st_mode):
                 raise RootError(
                     f"mountPath {bind.target!r}: {walked} is a file on this machine, not a directory"
                 )
-            if last and S_ISDIR(found) != bind.directory:
-                kinds = ("a directory", "a file") if S_ISDIR(found) else ("a file", "a directory")
+            if last and S_ISDIR(st_mode) != bind.directory:
+                kinds = ("a directory", "a file") if S_ISDIR(st_mode) else ("a file", "a directory")
                 raise RootError(
                     f"mountPath {bind.target!r}: it is {kinds[0]} on this machine, but the volume is"
                     f" {kinds[1]}; choose another mountPath or use subPath"
@@ -141,10 +142,12 @@ def build(staging: str, layout: Plan, *, read_only: bool, privileged: bool) -> N
     sc.mount("none", "/", flags=sc.MS_REC | sc.MS_PRIVATE)
     sc.mount("tmpfs", staging, "tmpfs", sc.MS_NOSUID, "mode=0755,size=64m")
     _populate("/", staging, layout)
-    for own in OWN_DIRECTORIES:
-        os.makedirs(staging + own, exist_ok=True)
-    for own, permissions in (("/run", "0755"), ("/tmp", "1777")):
-        sc.mount("tmpfs", staging + own, "tmpfs", sc.MS_NOSUID | sc.MS_NODEV, f"mode={permissions},size=256m")
+    for directory in OWN_DIRECTORIES:
+        os.makedirs(staging + directory, exist_ok=True)
+    for directory, permissions in (("/run", "0755"), ("/tmp", "1777")):
+        sc.mount(
+            "tmpfs", staging + directory, "tmpfs", sc.MS_NOSUID | sc.MS_NODEV, f"mode={permissions},size=256m"
+        )
     for bind in layout.binds:
         _make_mount_point(staging + bind.target, bind.directory)
     _protect_host(staging, read_only)
@@ -162,20 +165,20 @@ def _populate(source: str, target: str, layout: Plan) -> None:
         for entry in entries:
             if entry.path in OWN_DIRECTORIES or entry.path in layout.omit:
                 continue
-            place = f"{target}/{entry.name}"
+            destination = f"{target}/{entry.name}"
             if entry.is_symlink():
-                os.symlink(os.readlink(entry.path), place)
+                os.symlink(os.readlink(entry.path), destination)
             elif entry.path == "/dev/ptmx":
                 # The kernel looks for `pts` beside it within its mount, so it cannot be bound on its own.
                 os.mkdir(f"{target}/.host")
                 sc.mount(source, f"{target}/.host", flags=sc.MS_BIND | sc.MS_REC)
-                os.symlink(".host/ptmx", place)
+                os.symlink(".host/ptmx", destination)
             elif entry.path in layout.expand:
-                os.mkdir(place, 0o755)
-                _populate(entry.path, place, layout)
+                os.mkdir(destination, 0o755)
+                _populate(entry.path, destination, layout)
             else:
-                _make_mount_point(place, entry.is_dir(follow_symlinks=False))
-                sc.mount(entry.path, place, flags=sc.MS_BIND | sc.MS_REC)
+                _make_mount_point(destination, entry.is_dir(follow_symlinks=False))
+                sc.mount(entry.path, destination, flags=sc.MS_BIND | sc.MS_REC)
 
 
 def _make_mount_point(path: str, directory: bool) -> None:
@@ -215,8 +218,7 @@ def _mount_proc(staging: str, privileged: bool) -> None:
 
 
 def _mount_sys(staging: str, privileged: bool) -> None:
-    """A fresh /sys shows the pod's own interfaces; where the kernel refuses one, an empty directory hides
-    all."""
+    """Mounts a fresh /sys with the pod's own interfaces, or an empty one if the kernel refuses."""
     flags = sc.MS_NOSUID | sc.MS_NODEV | sc.MS_NOEXEC | (0 if privileged else sc.MS_RDONLY)
     try:
         sc.mount("sysfs", staging + "/sys", "sysfs", flags)

@@ -69,6 +69,7 @@ def _enter_and_fork(spec: dict[str, Any]) -> int:
 
 
 def _become(spec: dict[str, Any]) -> None:
+    """Sets up the container around this process, then executes the program. Returns only by raising."""
     os.setsid()
     if spec.get("terminal"):
         fcntl.ioctl(0, termios.TIOCSCTTY, 0)

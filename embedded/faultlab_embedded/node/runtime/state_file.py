@@ -1,4 +1,4 @@
-"""The part of runc's `state.json` by which agents find containers, here as on a node of a cluster."""
+"""Writes the subset of runc's `state.json` by which agents find containers, as on a cluster's node."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ def write(directory: Path, pod: Mapping[str, str], container: str, pid: int) -> 
         "init_process_pid": pid,
         "namespace_paths": {kind: f"/proc/{pid}/ns/{name}" for kind, name in _NAMESPACES.items()},
     }
-    fresh = directory / ".state.json"
-    fresh.write_text(json.dumps(state))
-    fresh.rename(directory / "state.json")
+    temporary = directory / ".state.json"
+    temporary.write_text(json.dumps(state))
+    temporary.rename(directory / "state.json")
 
 
 def remove(run: Path, container_id: str) -> None:

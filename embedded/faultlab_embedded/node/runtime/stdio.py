@@ -36,7 +36,10 @@ class Input:
         self._terminal = terminal
 
     async def write(self, data: bytes) -> None:
-        """Waits until the process takes it; what one that has closed its input does not take is dropped."""
+        """Writes data, waiting until the process accepts it.
+
+        Data is dropped if the process closed its stdin.
+        """
         rest = memoryview(data)
         while rest and self._fd is not None:
             try:
@@ -54,13 +57,13 @@ class Input:
             self.close()
 
     def resize(self, columns: int, rows: int) -> None:
-        """The size of a terminal; its process gets SIGWINCH."""
+        """Sets the terminal's size, which sends SIGWINCH to its process. Does nothing for a pipe."""
         if self._terminal and self._fd is not None:
             with contextlib.suppress(OSError):
                 fcntl.ioctl(self._fd, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
 
     def close(self) -> None:
-        """Idempotent."""
+        """Closes the descriptor. Idempotent."""
         if self._fd is not None:
             os.close(self._fd)
             self._fd = None
@@ -68,7 +71,7 @@ class Input:
 
 @dataclass(frozen=True, slots=True)
 class Ends:
-    """Both sides of a process's streams before it starts."""
+    """The node's and the child's ends of a process's standard streams, before it starts."""
 
     theirs: Stdio
     stdin: int | None
@@ -82,14 +85,14 @@ class Ends:
 
     @staticmethod
     def terminal() -> Ends:
-        """A new terminal, which has one output. Raises OSError if none is available."""
+        """Opens a pseudo-terminal, which has a single output. Raises OSError if none is available."""
         controller, terminal = os.openpty()
         outputs = {Channel.STDOUT: os.dup(controller)}
         return Ends(Stdio(terminal, terminal, terminal), controller, outputs, is_terminal=True)
 
     @staticmethod
     def pipes(*, stdin: bool) -> Ends:
-        """Three pipes, or two and no input."""
+        """Opens pipes for stdout and stderr, and for stdin if requested (otherwise it is /dev/null)."""
         ours: int | None = None
         if stdin:
             theirs, ours = os.pipe()
@@ -99,7 +102,7 @@ class Ends:
         return Ends(Stdio(theirs, out_end, err_end), ours, {Channel.STDOUT: out, Channel.STDERR: err})
 
     def input(self) -> Input | None:
-        """Our side of the input, which then owns its descriptor."""
+        """Returns the node's end of stdin, which takes ownership of the descriptor, or None."""
         return None if self.stdin is None else Input(self.stdin, terminal=self.is_terminal)
 
     def close_theirs(self) -> None:
@@ -112,24 +115,27 @@ class Ends:
 
 
 async def read(fd: int, late: asyncio.Event) -> AsyncIterator[bytes]:
-    """Reads a pipe or terminal to its end; `late`: stop waiting, but drain the buffered data. Nothing is read
-    before it is asked for, so that a slow reader slows the writer."""
-    left = _PIPE_BYTES  # as much may be in there at that moment, and others may go on writing
-    while left > 0:
-        over = late.is_set()
+    """Yields the data of a pipe or terminal until it ends.
+
+    Once `stop_waiting` is set, only the buffered data is drained. Nothing is read ahead, so a slow reader
+    slows the writer.
+    """
+    drain_bytes = _PIPE_BYTES  # bounds the drain to one pipe buffer, since others may keep writing
+    while drain_bytes > 0:
+        is_draining = late.is_set()
         try:
-            piece = os.read(fd, CHUNK_BYTES)
+            chunk = os.read(fd, CHUNK_BYTES)
         except BlockingIOError:
-            if over:
+            if is_draining:
                 return
             await _ready_or(fd, late)
             continue
         except OSError:  # EIO: nobody has the terminal open any more
             return
-        if not piece:
+        if not chunk:
             return
-        left -= len(piece) if over else 0
-        yield piece
+        drain_bytes -= len(chunk) if is_draining else 0
+        yield chunk
 
 
 async def _ready_or(fd: int, late: asyncio.Event) -> None:
@@ -143,7 +149,7 @@ async def _ready_or(fd: int, late: asyncio.Event) -> None:
 
 
 async def ready(fd: int, *, writing: bool) -> None:
-    """Returns when a descriptor can be read, or written."""
+    """Waits until a descriptor is readable, or writable if `writing`."""
     loop = asyncio.get_running_loop()
     add, remove = (loop.add_writer, loop.remove_writer) if writing else (loop.add_reader, loop.remove_reader)
     happened = asyncio.Event()

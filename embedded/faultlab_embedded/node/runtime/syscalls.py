@@ -65,7 +65,7 @@ def setns(fd: int, kind: int = 0) -> None:
 
 
 def mount(source: str, target: str, fstype: str = "", flags: int = 0, data: str = "") -> None:
-    """mount(2). Paths must exist."""
+    """Calls mount(2). The paths must exist."""
     result = _libc.mount(
         os.fsencode(source),
         os.fsencode(target),
@@ -77,7 +77,7 @@ def mount(source: str, target: str, fstype: str = "", flags: int = 0, data: str 
 
 
 def umount(target: str, flags: int = 0) -> None:
-    """umount2(2)."""
+    """Calls umount2(2)."""
     _check(_libc.umount2(os.fsencode(target), flags), f"umount({target!r})")
 
 

@@ -12,7 +12,7 @@ from faultlab_embedded.node.runtime import syscalls as sc
 
 
 def switch(uid: int, gid: int) -> None:
-    """Becomes `uid` and `gid`. Raises OSError."""
+    """Makes this process appear as `uid` and `gid`, in a new user namespace. Raises OSError."""
     outer_uid, outer_gid = os.getuid(), os.getgid()
     sc.unshare(sc.CLONE_NEWUSER)
     _write("/proc/self/setgroups", "deny")
@@ -21,7 +21,7 @@ def switch(uid: int, gid: int) -> None:
 
 
 def can_switch(user: tuple[int, int], directories: list[str]) -> bool:
-    """Tries `switch` in a child process, and writes to standard error if it does not work.
+    """Returns whether `switch` works, by trying it in a child process. Reports a failure on stderr.
 
     A world started by root may lack user namespaces, or need root's capabilities to read the image's
     `directories` in another user's home.

@@ -16,9 +16,9 @@ Object = Mapping[str, Any]
 
 
 class Claims:
-    """The directories are named by the claim's uid: a claim made anew under an old name starts empty.
+    """Manages one directory per claim, named by its uid, so a recreated claim starts empty.
 
-    The data of a deleted claim goes once no pod that was started with it is left.
+    A deleted claim's data is removed once no pod that was started with it is left.
     """
 
     def __init__(self, registry: Registry, home: Path) -> None:
@@ -28,9 +28,9 @@ class Claims:
         self._deleted: set[str] = set()
 
     def path(self, namespace: str, name: str, pod_uid: str) -> Path:
-        """The directory of a claim, for a pod that will use it.
+        """Returns a claim's directory, and records that the pod uses it.
 
-        Raises ConfigError where there is no such claim.
+        Raises ConfigError if there is no such claim.
         """
         found = self._registry.find("persistentvolumeclaims", namespace, name)
         if found is None:
@@ -42,10 +42,10 @@ class Claims:
         return directory
 
     async def released(self, pod_uid: str) -> None:
-        """A pod is gone."""
+        """Records that a pod is gone, and removes the deleted claims that only it still used."""
         for users in self._users.values():
             users.discard(pod_uid)
-        # Settled before the first await: other pods are released while this one's files go.
+        # Update the bookkeeping before the first await: other pods may be released while files are removed.
         unused = [uid for uid, users in self._users.items() if not users]
         for uid in unused:
             del self._users[uid]
@@ -53,7 +53,7 @@ class Claims:
             await self._remove(uid)
 
     async def changed(self, event: str, claim: Object) -> None:
-        """An event of the watch on claims."""
+        """Handles a watch event on claims: binds a new claim, or removes a deleted one's data."""
         uid = claim["metadata"]["uid"]
         if event == "DELETED":
             if uid in self._users:
@@ -64,10 +64,10 @@ class Claims:
             self._bind(claim)
 
     def sweep(self) -> None:
-        """Deletes directories whose claim went while the world was down."""
-        known = {claim["metadata"]["uid"] for claim in self._registry.list("persistentvolumeclaims")}
+        """Deletes the directories of claims that no longer exist, after a restart of the world."""
+        claim_uids = {claim["metadata"]["uid"] for claim in self._registry.list("persistentvolumeclaims")}
         for directory in self._root.iterdir() if self._root.is_dir() else ():
-            if directory.name not in known:
+            if directory.name not in claim_uids:
                 shutil.rmtree(directory, ignore_errors=True)
 
     def _bind(self, claim: Object) -> None:
@@ -78,13 +78,13 @@ class Claims:
             "accessModes": spec.get("accessModes") or ["ReadWriteOnce"],
             "capacity": {"storage": size},
         }
-        place = ("persistentvolumeclaims", meta["namespace"], meta["name"])
+        claim_key = ("persistentvolumeclaims", meta["namespace"], meta["name"])
         try:
             if not spec.get("volumeName"):
-                self._registry.patch(*place, {"spec": {"volumeName": f"pvc-{meta['uid']}"}})
-            self._registry.patch(*place, {"status": status}, subresource="status")
+                self._registry.patch(*claim_key, {"spec": {"volumeName": f"pvc-{meta['uid']}"}})
+            self._registry.patch(*claim_key, {"status": status}, subresource="status")
         except ApiError:
-            return  # deleted or changed meanwhile: its next event tells
+            return  # deleted or changed meanwhile: its next event will show which
 
     async def _remove(self, uid: str) -> None:
         self._deleted.discard(uid)

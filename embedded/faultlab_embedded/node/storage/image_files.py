@@ -10,7 +10,7 @@ from faultlab_embedded.images.image import Image
 from faultlab_embedded.node.runtime.rootfs import Bind
 
 _SYSTEM = ("bin", "dev", "etc", "lib", "lib64", "proc", "run", "sbin", "sys", "tmp", "usr", "var")
-"""An image's contents are added to these directories of the machine, and hide any other."""
+"""An image's contents are merged into these directories of the machine, and hide any other directory."""
 
 
 class User(NamedTuple):
@@ -19,7 +19,7 @@ class User(NamedTuple):
 
 
 def user_of(pod: Mapping[str, Any], container: Mapping[str, Any], image: Image) -> User:
-    """The container's security context overrides the pod's, which overrides the image."""
+    """Returns a container's user: from its security context, else the pod's, else the image."""
     security = {**(pod["spec"].get("securityContext") or {}), **(container.get("securityContext") or {})}
     uid = security.get("runAsUser", image.uid)
     return User(uid, security.get("runAsGroup", uid if uid == image.uid else 0))
@@ -44,7 +44,7 @@ def image_binds(
             source = f"{directory}{target}"
             binds[target] = Bind(source, target, os.path.isdir(source), read_only)
         _make_mount_points(
-            directory, [*mounts, *(Bind("", each) for each in (*image.keep_visible, *image.mounts))]
+            directory, [*mounts, *(Bind("", path) for path in (*image.keep_visible, *image.mounts))]
         )
     else:
         shutil.rmtree(directory, ignore_errors=True)
@@ -78,7 +78,7 @@ def _tops(contents: str, parent: str = "") -> Iterator[str]:
 
 
 def _make_mount_points(directory: Path, mounts: Sequence[Bind]) -> None:
-    """They cannot be made later, in contents that are mounted read-only."""
+    """Creates the mount points in advance, since the contents may later be mounted read-only."""
     for mount in mounts:
         point = Path(f"{directory}{os.path.normpath('/' + mount.target)}")
         if not point.exists():
@@ -87,7 +87,7 @@ def _make_mount_points(directory: Path, mounts: Sequence[Bind]) -> None:
 
 
 def _accounts(image: Image, user: User) -> dict[str, str]:
-    """Programs such as initdb refuse a user without a name."""
+    """Returns /etc/passwd and /etc/group by path. Programs such as initdb refuse a user without a name."""
     name, home = image.user or "nonroot", image.env.get("HOME", "/")
     uid, gid = user if user.uid else (image.uid, image.uid)
     return {

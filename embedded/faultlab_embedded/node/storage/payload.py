@@ -23,15 +23,15 @@ from faultlab_embedded.node.environment import (
 
 Object = Mapping[str, Any]
 Payload = dict[str, tuple[bytes, int]]
-"""Path inside the volume -> content and mode."""
+"""The (content, mode) of each file, by its path inside the volume."""
 
 DEFAULT_MODE = 0o644
 
 
 def config_payload(resource: str, source: Object, name: str, mode: int, lookup: Lookup) -> Payload:
-    """Files of a `configMap` or `secret` volume or projection.
+    """Returns the files of a `configMap` or `secret` volume or projection.
 
-    Raises ConfigError where it, or a key, is missing.
+    Raises ConfigError if the object or one of the listed keys is missing and not optional.
     """
     found = lookup(resource, name)
     if found is None:
@@ -43,43 +43,47 @@ def config_payload(resource: str, source: Object, name: str, mode: int, lookup: 
     items = source.get("items")
     if not items:
         return {key: (value, mode) for key, value in data.items()}
-    chosen: Payload = {}
-    for item in items:
-        if item["key"] in data:
-            chosen[_inside(item["path"])] = (data[item["key"]], item.get("mode") or mode)
+    files: Payload = {}
+    for key_to_path in items:
+        if key_to_path["key"] in data:
+            files[_inside(key_to_path["path"])] = (data[key_to_path["key"]], key_to_path.get("mode") or mode)
         elif not source.get("optional"):
-            raise ConfigError(f"{resource[:-1]} {name!r} has no key {item['key']!r}")
-    return chosen
+            raise ConfigError(f"{resource[:-1]} {name!r} has no key {key_to_path['key']!r}")
+    return files
 
 
 def downward_payload(pod: Object, items: Iterable[Object], mode: int) -> Payload:
-    """Files of a `downwardAPI` volume or projection."""
+    """Returns the files of a `downwardAPI` volume or projection."""
     files: Payload = {}
-    for item in items:
-        if reference := item.get("fieldRef"):
+    for file in items:
+        if reference := file.get("fieldRef"):
             text = field_value(pod, reference["fieldPath"])
         else:
-            text = resource_value(pod, {}, item["resourceFieldRef"])
-        files[_inside(item["path"])] = (text.encode(), item.get("mode") or mode)
+            text = resource_value(pod, {}, file["resourceFieldRef"])
+        files[_inside(file["path"])] = (text.encode(), file.get("mode") or mode)
     return files
 
 
 def projected_payload(pod: Object, source: Object, lookup: Lookup, token: Callable[[], str]) -> Payload:
-    """Files of a `projected` volume: its sources one after the other."""
+    """Returns the files of a `projected` volume, merging its sources in order."""
     mode = source.get("defaultMode") or DEFAULT_MODE
     files: Payload = {}
-    for part in source.get("sources") or ():
-        if "serviceAccountToken" in part:
-            path = part["serviceAccountToken"].get("path", "token")
+    for projection in source.get("sources") or ():
+        if "serviceAccountToken" in projection:
+            path = projection["serviceAccountToken"].get("path", "token")
             files[_inside(path)] = (token().encode(), mode)
-        elif "configMap" in part:
-            files |= config_payload("configmaps", part["configMap"], part["configMap"]["name"], mode, lookup)
-        elif "secret" in part:
-            files |= config_payload("secrets", part["secret"], part["secret"]["name"], mode, lookup)
-        elif "downwardAPI" in part:
-            files |= downward_payload(pod, part["downwardAPI"].get("items") or (), mode)
+        elif "configMap" in projection:
+            files |= config_payload(
+                "configmaps", projection["configMap"], projection["configMap"]["name"], mode, lookup
+            )
+        elif "secret" in projection:
+            files |= config_payload(
+                "secrets", projection["secret"], projection["secret"]["name"], mode, lookup
+            )
+        elif "downwardAPI" in projection:
+            files |= downward_payload(pod, projection["downwardAPI"].get("items") or (), mode)
         else:
-            raise ConfigError(f"projected source {', '.join(part)} is not one the embedded world knows")
+            raise ConfigError(f"projected source {', '.join(projection)} is not one the embedded world knows")
     return files
 
 
@@ -91,11 +95,11 @@ def _inside(path: str) -> str:
 
 
 def write_payload(directory: Path, files: Payload) -> bool:
-    """Makes the directory show exactly `files`; returns whether anything had to change."""
+    """Updates the directory atomically to contain exactly `files`. Returns whether anything changed."""
     if _current(directory) == files:
         return False
     directory.mkdir(parents=True, exist_ok=True)
-    number = 1 + max((int(p.name[2:]) for p in directory.glob("..[0-9]*")), default=0)
+    number = 1 + max((int(old_version.name[2:]) for old_version in directory.glob("..[0-9]*")), default=0)
     version = directory / f"..{number}"
     version.mkdir()
     for path, (content, mode) in files.items():
@@ -104,24 +108,24 @@ def write_payload(directory: Path, files: Payload) -> bool:
         file.write_bytes(content)
         file.chmod(mode)
     _point(directory / "..data", version.name)
-    tops = {path.split("/")[0] for path in files}
-    for top in tops:
+    top_names = {path.split("/")[0] for path in files}
+    for top in top_names:
         if not (directory / top).is_symlink():
             (directory / top).symlink_to(f"..data/{top}")
     for entry in directory.iterdir():
         if entry.name.startswith(".."):
             if entry.name not in ("..data", version.name):
                 shutil.rmtree(entry)
-        elif entry.name not in tops:
+        elif entry.name not in top_names:
             entry.unlink()
     return True
 
 
 def _point(link: Path, target: str) -> None:
-    fresh = link.with_name("..data_tmp")
-    fresh.unlink(missing_ok=True)
-    fresh.symlink_to(target)
-    os.replace(fresh, link)
+    temporary = link.with_name("..data_tmp")
+    temporary.unlink(missing_ok=True)
+    temporary.symlink_to(target)
+    os.replace(temporary, link)
 
 
 def _current(directory: Path) -> Payload | None:

@@ -41,15 +41,12 @@ class Access:
     """The API server access details that are mounted into pods."""
 
     token: Callable[[str, str], str]
-    """(namespace, service account) -> bearer token."""
+    """Returns the bearer token for (namespace, service account)."""
     ca_pem: bytes
 
 
 class PodVolumes:
-    """The volumes of one pod.
-
-    `prepare` may be called again; so may `refresh`, which follows changed sources.
-    """
+    """The volumes of one pod. Both `prepare` and `refresh` may be called repeatedly."""
 
     def __init__(
         self,
@@ -70,7 +67,7 @@ class PodVolumes:
         self._files: set[str] = set()
 
     def prepare(self, pod: Object) -> None:
-        """Makes every volume ready. Raises ConfigError with the first thing that is missing."""
+        """Prepares every volume. Raises ConfigError for the first thing that is missing."""
         self._directory.mkdir(parents=True, exist_ok=True)
         for volume in pod["spec"].get("volumes") or ():
             self._sources[volume["name"]] = self._prepare(pod, volume)
@@ -87,30 +84,35 @@ class PodVolumes:
                     continue
 
     def refers_to(self, pod: Object, resource: str, name: str) -> bool:
-        """Whether a volume shows the ConfigMap or Secret."""
+        """Returns whether any of the pod's volumes uses the ConfigMap or Secret."""
         key, name_key = ("configMap", "name") if resource == "configmaps" else ("secret", "secretName")
         for volume in pod["spec"].get("volumes") or ():
             if (volume.get(key) or {}).get(name_key) == name:
                 return True
-            for part in (volume.get("projected") or {}).get("sources") or ():
-                if (part.get(key) or {}).get("name") == name:
+            for projection in (volume.get("projected") or {}).get("sources") or ():
+                if (projection.get(key) or {}).get("name") == name:
                     return True
         return False
 
     def binds(self, pod: Object, container: Object, env: Mapping[str, str]) -> list[Bind]:
-        """The container's mounts. Raises ConfigError for a volume or subPath that is not there."""
+        """Returns a container's bind mounts. Raises ConfigError for a missing volume or subPath."""
         mounts = list(container.get("volumeMounts") or ())
-        if self._wants_token(pod) and not any(m["mountPath"].rstrip("/") == TOKEN_PATH for m in mounts):
+        if self._wants_token(pod) and not any(
+            mount["mountPath"].rstrip("/") == TOKEN_PATH for mount in mounts
+        ):
             mounts.append({"name": _TOKEN_VOLUME, "mountPath": TOKEN_PATH, "readOnly": True})
         return [self._bind(pod, mount, env) for mount in mounts]
 
     def remove(self) -> None:
-        """Deletes what belongs to the pod alone."""
+        """Deletes the directories that belong only to this pod. Claims are kept."""
         for directory in (self._directory, self._memory):
             shutil.rmtree(directory, ignore_errors=True)
 
     def file(self, name: str, text: str) -> Path:
-        """A file of the pod's own (its hosts file) outside all volumes."""
+        """Writes one of the pod's own files, such as its hosts file, outside all volumes.
+
+        Returns its path.
+        """
         path = self._directory / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
@@ -139,7 +141,7 @@ class PodVolumes:
 
     @staticmethod
     def _claim_is_read_only(pod: Object, name: str) -> bool:
-        volumes = {v["name"]: v for v in pod["spec"].get("volumes") or ()}
+        volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or ()}
         return bool((volumes.get(name, {}).get("persistentVolumeClaim") or {}).get("readOnly"))
 
     @staticmethod
@@ -203,20 +205,20 @@ class PodVolumes:
         }
 
     def _wants_token(self, pod: Object) -> bool:
-        """Decides whether to mount a token, as Kubernetes does: the pod decides, else its ServiceAccount,
-        else yes.
+        """Returns whether to mount a token automatically.
 
-        One given explicitly counts as well.
+        As in Kubernetes, the pod decides, else its ServiceAccount, and the default is yes. There is no
+        automatic mount if a container mounts something at the token's path itself.
         """
         for container in (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ())):
             mounts = container.get("volumeMounts") or ()
-            if any(m["mountPath"].rstrip("/") == TOKEN_PATH for m in mounts):
+            if any(mount["mountPath"].rstrip("/") == TOKEN_PATH for mount in mounts):
                 return False
-        wanted = pod["spec"].get("automountServiceAccountToken")
-        if wanted is None:
+        automount = pod["spec"].get("automountServiceAccountToken")
+        if automount is None:
             account = self._lookup("serviceaccounts", pod["spec"].get("serviceAccountName") or "default")
-            wanted = (account or {}).get("automountServiceAccountToken")
-        return wanted is not False
+            automount = (account or {}).get("automountServiceAccountToken")
+        return automount is not False
 
 
 def _host_path(source: Object) -> Path:

@@ -1,10 +1,11 @@
-"""Server-side apply, and who owns which field.
+"""Server-side apply, and the ownership of fields.
 
-Simpler than Kubernetes in two places, the same elsewhere:
-- Ownership is kept from the first apply on; objects that nobody applied carry no managedFields. At the first
-apply of an object that exists, what is there belongs to `before-first-apply`.
-- Writes of status are followed only once somebody has applied status.
-A field that a manager applied before and leaves out now is removed, unless another manager owns it too.
+This is simpler than Kubernetes in two ways, and the same otherwise:
+- Ownership is tracked from the first apply on, so objects that were never applied have no managedFields. At
+  the first apply of an existing object, its current fields belong to `before-first-apply`.
+- Writes of status are tracked only once somebody has applied status.
+
+A field that a manager applied before and omits now is removed, unless another manager owns it too.
 """
 
 from __future__ import annotations
@@ -22,11 +23,11 @@ APPLY = "Apply"
 UPDATE = "Update"
 BEFORE_FIRST_APPLY = "before-first-apply"
 MAX_UPDATE_MANAGERS = 10
-"""More managers than this that wrote without applying are folded into the oldest, as Kubernetes does."""
+"""The limit on managers with Update entries. As in Kubernetes, the oldest are merged beyond it."""
 
 
 def first(kind: Resource, applied: Object, manager: str) -> Object:
-    """A new object from its first apply."""
+    """Returns the new object that a first apply creates, with its managedFields."""
     owned = _owned(kind, applied, None, containers=False)
     result: Object = fields.without_nulls(applied)
     if owned:
@@ -37,31 +38,33 @@ def first(kind: Resource, applied: Object, manager: str) -> Object:
 def merge_applied(
     kind: Resource, live: Object, applied: Object, manager: str, subresource: str | None, *, force: bool
 ) -> Object:
-    """The live object after an apply. Raises ApplyConflict where others own different values and not
-    `force`."""
+    """Returns the live object after an apply.
+
+    Unless `force` is set, raises ApplyConflict if it would change fields that other managers own.
+    """
     schema = _schema(kind)
     entries = live["metadata"].pop("managedFields", None)
     if entries is None:
         everything = _owned(kind, live, None)
         entries = [_entry(kind, live, BEFORE_FIRST_APPLY, UPDATE, None, everything)] if everything else []
-    wanted = _owned(kind, applied, subresource, containers=False)
-    mine, others = _split(entries, manager, subresource)
-    conflicts = _conflicts(others, wanted, live, applied, schema)
+    applied_fields = _owned(kind, applied, subresource, containers=False)
+    previous_entry, others = _split(entries, manager, subresource)
+    conflicts = _conflicts(others, applied_fields, live, applied, schema)
     if conflicts and not force:
         raise _conflict(conflicts)
     merged: Object = fields.merge(live, fields.without_nulls(applied), schema)
-    if mine is not None:
-        dropped = fields.difference(mine["fieldsV1"], wanted)
+    if previous_entry is not None:
+        dropped = fields.difference(previous_entry["fieldsV1"], applied_fields)
         for other in others:
             dropped = fields.difference(dropped, other["fieldsV1"])
         merged = fields.remove(merged, dropped, schema)
     for entry, path in conflicts:
         entry["fieldsV1"] = fields.difference(entry["fieldsV1"], path)
     kept = [entry for entry in others if entry["fieldsV1"]]
-    own = _entry(kind, applied, manager, APPLY, subresource, wanted)
-    if mine is not None and mine["fieldsV1"] == wanted:
-        own["time"] = mine["time"]
-    merged["metadata"]["managedFields"] = sorted([own, *kept] if wanted else kept, key=_rank)
+    new_entry = _entry(kind, applied, manager, APPLY, subresource, applied_fields)
+    if previous_entry is not None and previous_entry["fieldsV1"] == applied_fields:
+        new_entry["time"] = previous_entry["time"]
+    merged["metadata"]["managedFields"] = sorted([new_entry, *kept] if applied_fields else kept, key=_rank)
     for implied in ("resourceVersion", "uid"):
         if implied in applied["metadata"]:
             merged["metadata"][implied] = applied["metadata"][implied]
@@ -71,11 +74,11 @@ def merge_applied(
 def follow_update(
     kind: Resource, before: Object, after: Object, manager: str, subresource: str | None
 ) -> None:
-    """Give a writer who does not apply the fields that it changed, in `after`'s managedFields, in place."""
+    """Makes the manager of a plain update the owner of the fields it changed, in `after`'s managedFields."""
     entries = before["metadata"].get("managedFields")
     sent = after["metadata"].pop("managedFields", None)
     if not entries or sent in ([], [{}]):
-        # Not followed; or reset by the writer, which Kubernetes allows with an empty list.
+        # Ownership is not tracked, or the writer reset it, which Kubernetes allows with an empty list.
         return
     entries = [dict(entry) for entry in entries]
     after["metadata"]["managedFields"] = entries
@@ -87,29 +90,30 @@ def follow_update(
     removed = fields.difference(old, new)
     if not touched and not removed:
         return
-    mine = None
+    own_entry = None
     for entry in entries:
         if entry.get("subresource") != subresource:
             continue
         entry["fieldsV1"] = fields.difference(fields.difference(entry["fieldsV1"], removed), touched)
         if entry["manager"] == manager and entry["operation"] == UPDATE:
-            mine = entry
+            own_entry = entry
     if touched:
-        if mine is None:
-            mine = _entry(kind, after, manager, UPDATE, subresource, {})
-            entries.append(mine)
-        mine["fieldsV1"] = fields.union(mine["fieldsV1"], touched)
-        mine["time"] = now_rfc3339()
+        if own_entry is None:
+            own_entry = _entry(kind, after, manager, UPDATE, subresource, {})
+            entries.append(own_entry)
+        own_entry["fieldsV1"] = fields.union(own_entry["fieldsV1"], touched)
+        own_entry["time"] = now_rfc3339()
     entries = _capped([entry for entry in entries if entry["fieldsV1"]])
     after["metadata"]["managedFields"] = sorted(entries, key=_rank)
 
 
 def _rank(entry: Object) -> tuple[str, ...]:
-    """Kubernetes' order of entries: who applied first, then by time."""
-    return tuple(str(entry.get(part, "")) for part in ("operation", "time", "manager", "subresource"))
+    """Returns a sort key for Kubernetes' order of entries: Apply before Update, then by time."""
+    return tuple(str(entry.get(key, "")) for key in ("operation", "time", "manager", "subresource"))
 
 
 def _capped(entries: list[Object]) -> list[Object]:
+    """Merges the oldest Update entries so that at most MAX_UPDATE_MANAGERS remain."""
     updates = [entry for entry in entries if entry["operation"] == UPDATE]
     for extra in updates[1 : max(1, len(updates) - MAX_UPDATE_MANAGERS + 1)]:
         updates[0]["manager"] = "ancient-changes"
@@ -143,45 +147,45 @@ def _owned(kind: Resource, obj: Object, subresource: str | None, *, containers: 
 def _split(
     entries: list[Object], manager: str, subresource: str | None
 ) -> tuple[Object | None, list[Object]]:
-    """This manager's entry of applies, and everybody else's."""
-    mine = None
-    others = []
+    """Returns (this manager's Apply entry or None, copies of all other entries)."""
+    own_entry = None
+    others: list[Object] = []
     for entry in entries:
         same = entry["manager"] == manager and entry.get("subresource") == subresource
         if same and entry["operation"] == APPLY:
-            mine = entry
+            own_entry = entry
         else:
             others.append(dict(entry))
-    return mine, others
+    return own_entry, others
 
 
 def _conflicts(
     others: list[Object], wanted: FieldSet, live: Object, applied: Object, schema: Schema
 ) -> list[tuple[Object, FieldSet]]:
-    """Fields that others own and that would get another value, by entry."""
+    """Returns (entry, fields) for each other manager that owns fields whose value would change."""
     changed = fields.changed(live, applied, {}, wanted, schema, only_existing=True)
-    found = []
+    conflicts: list[tuple[Object, FieldSet]] = []
     for entry in others:
-        both = fields.intersection(entry["fieldsV1"], changed)
-        if both:
-            found.append((entry, both))
-    return found
+        overlap = fields.intersection(entry["fieldsV1"], changed)
+        if overlap:
+            conflicts.append((entry, overlap))
+    return conflicts
 
 
 def _conflict(conflicts: list[tuple[Object, FieldSet]]) -> ApplyConflict:
     causes: list[dict[str, Any]] = []
-    lines = []
+    lines: list[str] = []
     for entry, owned in conflicts:
         paths = fields.paths(owned)
-        who = f'conflict with "{entry["manager"]}"'
+        owner_text = f'conflict with "{entry["manager"]}"'
         if entry.get("subresource"):
-            who += f' with subresource "{entry["subresource"]}"'
+            owner_text += f' with subresource "{entry["subresource"]}"'
         if entry["operation"] == UPDATE:
-            who += f" using {entry['apiVersion']}"
+            owner_text += f" using {entry['apiVersion']}"
         listed = f" {paths[0]}" if len(paths) == 1 else "\n" + "\n".join(f"- {path}" for path in paths)
         plural = "s" if len(paths) > 1 else ""
-        lines.append(f"conflict{plural}{who.removeprefix('conflict')}:{listed}")
-        causes += [{"reason": "FieldManagerConflict", "message": who, "field": path} for path in paths]
+        lines.append(f"conflict{plural}{owner_text.removeprefix('conflict')}:{listed}")
+        causes += [{"reason": "FieldManagerConflict", "message": owner_text, "field": path} for path in paths]
     count = len(causes)
     message = f"Apply failed with {count} conflict{'s' if count > 1 else ''}: " + "\n".join(lines)
     return ApplyConflict(message, details={"causes": causes})

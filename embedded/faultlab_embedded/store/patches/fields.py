@@ -19,29 +19,29 @@ SELF = "."
 
 
 def extract(value: Any, schema: Schema, *, containers: bool = True) -> FieldSet:
-    """The fields that a value says something about.
+    """Returns the set of fields that a value specifies.
 
-    With `containers` maps and lists are also owned for themselves, as by who wrote them whole; an applier
-    owns but their items.
+    With `containers`, maps and lists themselves are in the set too, as for a manager that wrote them whole.
+    An applier owns only their items.
     """
     if isinstance(value, dict) and _is_granular(schema):
-        found: FieldSet = {}
+        field_set: FieldSet = {}
         if containers and "additionalProperties" in schema and value:
-            found[SELF] = {}
+            field_set[SELF] = {}
         for key, inner in value.items():
-            found[f"f:{key}"] = extract(inner, _property(schema, key), containers=containers)
-        return found
+            field_set[f"f:{key}"] = extract(inner, _property(schema, key), containers=containers)
+        return field_set
     if isinstance(value, list) and (keys := list_keys(schema)) is not None:
-        found = {SELF: {}} if value and containers else {}
-        for item in value:
-            inside = extract(item, schema.get("items") or {}, containers=containers) if keys else {}
-            found[_item_key(item, keys)] = {SELF: {}, **inside} if keys else {}
-        return found
+        field_set = {SELF: {}} if value and containers else {}
+        for element in value:
+            inside = extract(element, schema.get("items") or {}, containers=containers) if keys else {}
+            field_set[_item_key(element, keys)] = {SELF: {}, **inside} if keys else {}
+        return field_set
     return {}
 
 
 def merge(live: Any, applied: Any, schema: Schema) -> Any:
-    """`live` with what was applied over it; keyed lists by their keys, everything atomic replaced."""
+    """Returns `live` with `applied` merged in. Keyed lists merge by key, and atomic values are replaced."""
     if isinstance(applied, dict) and isinstance(live, dict) and _is_granular(schema):
         result = dict(live)
         for key, value in applied.items():
@@ -53,27 +53,27 @@ def merge(live: Any, applied: Any, schema: Schema) -> Any:
 
 
 def remove(value: Any, dropped: FieldSet, schema: Schema) -> Any:
-    """`value` without the fields of a set."""
+    """Returns `value` without the fields in the set `dropped`."""
     if isinstance(value, dict):
         result = dict(value)
-        for key, below in dropped.items():
+        for key, subset in dropped.items():
             name = key.removeprefix("f:")
             if key == SELF or name not in result:
                 continue
-            kept = remove(result[name], below, _property(schema, name)) if below else None
-            if not below or (kept in ({}, []) and result[name] not in ({}, [])):
+            kept = remove(result[name], subset, _property(schema, name)) if subset else None
+            if not subset or (kept in ({}, []) and result[name] not in ({}, [])):
                 del result[name]
             else:
                 result[name] = kept
         return result
     if isinstance(value, list) and (keys := list_keys(schema)) is not None:
-        items = []
-        for item in value:
-            below = dropped.get(_item_key(item, keys))
-            if below is None:
-                items.append(item)
-            elif keys and SELF not in below:
-                items.append(remove(item, below, schema.get("items") or {}))
+        items: list[Any] = []
+        for element in value:
+            subset = dropped.get(_item_key(element, keys))
+            if subset is None:
+                items.append(element)
+            elif keys and SELF not in subset:
+                items.append(remove(element, subset, schema.get("items") or {}))
         return items
     return value
 
@@ -81,26 +81,32 @@ def remove(value: Any, dropped: FieldSet, schema: Schema) -> Any:
 def changed(
     before: Any, after: Any, old: FieldSet, new: FieldSet, schema: Schema, *, only_existing: bool = False
 ) -> FieldSet:
-    """The part of `new` whose values differ between `before` and `after`.
+    """Returns the fields of `new` whose values differ between `before` and `after`.
 
-    With `only_existing` fields that `before` does not have do not count.
+    With `only_existing`, fields that `before` does not have are ignored.
     """
     result: FieldSet = {}
-    for key, below in new.items():
+    for key, subset in new.items():
         if key == SELF:
             if key not in old and not only_existing:
                 result[key] = {}
             continue
-        was, now, child = _at(before, key, schema), _at(after, key, schema), _child_schema(schema, key)
-        if was is _ABSENT:
+        old_value, new_value, child_schema = (
+            _at(before, key, schema),
+            _at(after, key, schema),
+            _child_schema(schema, key),
+        )
+        if old_value is _ABSENT:
             if not only_existing:
-                result[key] = below
+                result[key] = subset
             continue
-        if not below:
-            if was != now:
+        if not subset:
+            if old_value != new_value:
                 result[key] = {}
             continue
-        inner = changed(was, now, old.get(key, {}), below, child, only_existing=only_existing)
+        inner = changed(
+            old_value, new_value, old.get(key, {}), subset, child_schema, only_existing=only_existing
+        )
         if inner:
             result[key] = inner
     return result
@@ -109,10 +115,10 @@ def changed(
 def difference(left: FieldSet, right: FieldSet) -> FieldSet:
     """Returns the fields in `left` but not in `right`."""
     result: FieldSet = {}
-    for key, below in left.items():
+    for key, subset in left.items():
         if key not in right:
-            result[key] = below
-        elif below and (inner := difference(below, right[key])):
+            result[key] = subset
+        elif subset and (inner := difference(subset, right[key])):
             result[key] = inner
     return result
 
@@ -120,13 +126,13 @@ def difference(left: FieldSet, right: FieldSet) -> FieldSet:
 def intersection(left: FieldSet, right: FieldSet) -> FieldSet:
     """Returns the fields in both sets."""
     result: FieldSet = {}
-    for key, below in left.items():
+    for key, subset in left.items():
         if key not in right:
             continue
-        if not below or not right[key]:
-            if below == right[key]:
+        if not subset or not right[key]:
+            if subset == right[key]:
                 result[key] = {}
-        elif inner := intersection(below, right[key]):
+        elif inner := intersection(subset, right[key]):
             result[key] = inner
     return result
 
@@ -134,40 +140,40 @@ def intersection(left: FieldSet, right: FieldSet) -> FieldSet:
 def union(left: FieldSet, right: FieldSet) -> FieldSet:
     """Returns the fields in either set."""
     result = dict(left)
-    for key, below in right.items():
-        result[key] = union(left[key], below) if key in left else below
+    for key, subset in right.items():
+        result[key] = union(left[key], subset) if key in left else subset
     return result
 
 
 def paths(owned: FieldSet, prefix: str = "") -> list[str]:
-    """The leaves of a set as people read them: `.spec.template.spec.containers[name="a"].image`."""
-    found = []
-    for key, below in owned.items():
+    """Returns a set's leaves as readable paths, like `.spec.containers[name="a"].image`."""
+    leaves: list[str] = []
+    for key, subset in owned.items():
         if key == SELF:
             continue
         path = prefix + (f".{key[2:]}" if key.startswith("f:") else f"[{_readable(key)}]")
-        found += paths(below, path) if set(below) - {SELF} else [path]
-    return found
+        leaves += paths(subset, path) if set(subset) - {SELF} else [path]
+    return leaves
 
 
 def without_nulls(value: Any) -> Any:
-    """A value without the fields that are null: an apply cannot say more about them than leaving them out."""
+    """Returns a value without its null fields. In an apply, null means the same as omitting the field."""
     if isinstance(value, dict):
         return {key: without_nulls(inner) for key, inner in value.items() if inner is not None}
-    return [without_nulls(item) for item in value] if isinstance(value, list) else value
+    return [without_nulls(element) for element in value] if isinstance(value, list) else value
 
 
 def _merge_lists(live: list[Any], applied: list[Any], keys: list[str], schema: Schema) -> list[Any]:
     items = schema.get("items") or {}
-    places = {_item_key(item, keys): index for index, item in enumerate(live)}
+    positions = {_item_key(element, keys): index for index, element in enumerate(live)}
     result = list(live)
-    for item in applied:
-        key = _item_key(item, keys)
-        if key not in places:
-            places[key] = len(result)
-            result.append(item)
+    for element in applied:
+        key = _item_key(element, keys)
+        if key not in positions:
+            positions[key] = len(result)
+            result.append(element)
         elif keys:
-            result[places[key]] = merge(result[places[key]], item, items)
+            result[positions[key]] = merge(result[positions[key]], element, items)
     return result
 
 
@@ -180,7 +186,7 @@ def _at(value: Any, key: str, schema: Schema) -> Any:
     keys = list_keys(schema)
     if not isinstance(value, list) or keys is None:
         return _ABSENT
-    return next((item for item in value if _item_key(item, keys) == key), _ABSENT)
+    return next((element for element in value if _item_key(element, keys) == key), _ABSENT)
 
 
 def _child_schema(schema: Schema, key: str) -> Schema:
@@ -197,7 +203,7 @@ def _is_granular(schema: Schema) -> bool:
 
 
 def list_keys(schema: Schema) -> list[str] | None:
-    """The keys of a keyed list, none for a set-like one, None for a list that is one value."""
+    """Returns the key fields of a keyed list, [] for a set-like list, and None for an atomic list."""
     kind = schema.get("x-kubernetes-list-type")
     if kind == "map":
         return list(schema.get("x-kubernetes-list-map-keys") or [])
@@ -205,7 +211,7 @@ def list_keys(schema: Schema) -> list[str] | None:
 
 
 def item_name(item: Any, keys: list[str]) -> str:
-    """An item of a keyed or set-like list as people read it: `name="a"`, `="a"`."""
+    """Formats the identity of an item in a keyed or set-like list: `name="a"` or `="a"`."""
     return _readable(_item_key(item, keys))
 
 
@@ -213,7 +219,7 @@ def _item_key(item: Any, keys: list[str]) -> str:
     if not keys:
         return "v:" + msgspec.json.encode(item).decode()
     values = {key: item.get(key) for key in keys} if isinstance(item, dict) else {}
-    # The one key with a default in the built-in kinds; an item that leaves it out is the same item.
+    # `protocol` is the only key with a default in the built-in kinds. An item that omits it is the same item.
     if "protocol" in keys and values.get("protocol") is None:
         values["protocol"] = "TCP"
     return "k:" + msgspec.json.encode(values, order="sorted").decode()

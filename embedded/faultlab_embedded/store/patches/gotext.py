@@ -6,7 +6,7 @@ from typing import Any
 
 
 def go_value(value: Any) -> str:
-    """`map[a:1 b:[x y]]`, keys in order; nothing is quoted."""
+    """Formats a value like Go's `%v`: `map[a:1 b:[x y]]`, with sorted keys and no quotes."""
     if isinstance(value, dict):
         return "map[" + " ".join(f"{key}:{go_value(value[key])}" for key in sorted(value)) + "]"
     if isinstance(value, list):

@@ -6,7 +6,7 @@ from typing import Any
 
 
 def merge(target: Any, patch: Any) -> Any:
-    """`target` with `patch` merged into it; neither argument is changed, unchanged parts are shared."""
+    """Returns `target` with `patch` merged in. Neither argument is changed; unchanged values are shared."""
     if not isinstance(patch, dict):
         return patch
     result = dict(target) if isinstance(target, dict) else {}

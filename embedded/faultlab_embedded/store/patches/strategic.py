@@ -21,7 +21,7 @@ _DIRECTIVES = (PATCH, RETAIN_KEYS)
 
 
 def strategic_merge(target: Any, patch: Any, schema: Schema | None) -> Any:
-    """`target` with `patch` merged in. Raises Unclassified for a directive that cannot be followed."""
+    """Returns `target` with `patch` merged in. Raises Unclassified for an invalid directive."""
     if not isinstance(patch, dict):
         return patch
     directive = patch.get(PATCH)
@@ -54,7 +54,7 @@ def _without_removed(live: dict[str, Any], patch: dict[str, Any]) -> dict[str, A
         keep = set(patch[RETAIN_KEYS])
         result = {key: value for key, value in result.items() if key in keep}
     for field, deleted in _list_directives(patch, DELETE_FROM):
-        result[field] = [item for item in result.get(field) or [] if item not in deleted]
+        result[field] = [element for element in result.get(field) or [] if element not in deleted]
     return result
 
 
@@ -73,26 +73,26 @@ def _merge_field(current: Any, value: Any, schema: Schema | None) -> Any:
     key = _merge_key(schema)
     live = current or []
     if key is None:
-        merged = [*live, *(item for item in value if item not in live)]
+        merged = [*live, *(element for element in value if element not in live)]
     else:
         merged = _merge_keyed(live, value, key, (schema or {}).get("items"))
     return _ordered(merged, value, live, key)
 
 
 def _merge_keyed(current: list[Any], patch: list[Any], key: str, schema: Schema | None) -> list[Any]:
-    if any(isinstance(item, dict) and item.get(PATCH) == "replace" for item in patch):
-        return [item for item in patch if not (isinstance(item, dict) and PATCH in item)]
+    if any(isinstance(element, dict) and element.get(PATCH) == "replace" for element in patch):
+        return [element for element in patch if not (isinstance(element, dict) and PATCH in element)]
     result = list(current)
-    for item in patch:
-        if not isinstance(item, dict) or key not in item:
-            raise Unclassified(f"map: {go_value(item)} does not contain declared merge key: {key}")
-        place = next((i for i, old in enumerate(result) if old.get(key) == item[key]), None)
-        if item.get(PATCH) == "delete":
-            result = [old for old in result if old.get(key) != item[key]]
-        elif place is None:
-            result.append(strategic_merge({}, item, schema))
+    for element in patch:
+        if not isinstance(element, dict) or key not in element:
+            raise Unclassified(f"map: {go_value(element)} does not contain declared merge key: {key}")
+        position = next((index for index, old in enumerate(result) if old.get(key) == element[key]), None)
+        if element.get(PATCH) == "delete":
+            result = [old for old in result if old.get(key) != element[key]]
+        elif position is None:
+            result.append(strategic_merge({}, element, schema))
         else:
-            result[place] = strategic_merge(result[place], item, schema)
+            result[position] = strategic_merge(result[position], element, schema)
     return result
 
 
@@ -105,15 +105,24 @@ def _ordered(items: list[Any], order: list[Any], live: list[Any], key: str | Non
     def identity(item: Any) -> Any:
         return item.get(key) if isinstance(item, dict) and key else item
 
-    wanted, was = [identity(item) for item in order], [identity(item) for item in live]
-    named = sorted((i for i in items if identity(i) in wanted), key=lambda i: wanted.index(identity(i)))
-    others = [item for item in items if identity(item) not in wanted]
-    others.sort(key=lambda i: was.index(identity(i)) if identity(i) in was else len(was))
+    order_keys, live_keys = [identity(element) for element in order], [identity(element) for element in live]
+    named = sorted(
+        (element for element in items if identity(element) in order_keys),
+        key=lambda element: order_keys.index(identity(element)),
+    )
+    others = [element for element in items if identity(element) not in order_keys]
+    others.sort(
+        key=lambda element: (
+            live_keys.index(identity(element)) if identity(element) in live_keys else len(live_keys)
+        )
+    )
     result: list[Any] = []
     while named and others:
         left, right = identity(others[0]), identity(named[0])
-        stood_before = left in was and right in was and was.index(left) < was.index(right)
-        result.append((others if stood_before else named).pop(0))
+        came_before = (
+            left in live_keys and right in live_keys and live_keys.index(left) < live_keys.index(right)
+        )
+        result.append((others if came_before else named).pop(0))
     return [*result, *named, *others]
 
 

@@ -25,18 +25,18 @@ _UNDECLARED_OK = ("additionalProperties", "x-kubernetes-preserve-unknown-fields"
 
 
 def check_applied(kind: Resource, version: str, obj: Object) -> None:
-    """Raises Unclassified (as kube-apiserver does, with a 500) naming every value that does not fit."""
+    """Raises Unclassified (a 500, as in kube-apiserver) naming every value that does not match the schema."""
     schema = kind.strategy(version).schema
     if schema is None:
         return
     content = {key: value for key, value in obj.items() if key not in ("apiVersion", "kind")}
-    wrong = _errors(content, schema, "")
-    if not wrong:
+    errors = _errors(content, schema, "")
+    if not errors:
         return
     meta = obj.get("metadata") or {}
-    which = f"{meta.get('namespace', '')}/{meta.get('name', '')}; {kind.group}/{version}, Kind={kind.kind}"
-    shown = wrong[0] if len(wrong) == 1 else "errors:\n" + "\n".join(f"  {error}" for error in wrong)
-    raise Unclassified(f"failed to create typed patch object ({which}): {shown}")
+    identity = f"{meta.get('namespace', '')}/{meta.get('name', '')}; {kind.group}/{version}, Kind={kind.kind}"
+    details = errors[0] if len(errors) == 1 else "errors:\n" + "\n".join(f"  {error}" for error in errors)
+    raise Unclassified(f"failed to create typed patch object ({identity}): {details}")
 
 
 def _errors(value: Any, schema: Schema, path: str) -> list[str]:
@@ -62,24 +62,26 @@ def _of_map(value: Any, schema: Schema, path: str) -> list[str]:
         return [f"{path}: expected map, got &{{{go_value(value)}}}"]
     properties = schema.get("properties") or {}
     others = schema.get("additionalProperties")
-    free = not properties or any(schema.get(word) for word in _UNDECLARED_OK)
-    found = []
+    allows_unknown = not properties or any(schema.get(word) for word in _UNDECLARED_OK)
+    errors: list[str] = []
     for key, inner in value.items():
         child = properties.get(key, others)
         if isinstance(child, dict):
-            found += _errors(inner, child, f"{path}.{key}")
-        elif not free:
-            found.append(f"{path}.{key}: field not declared in schema")
-    return found
+            errors += _errors(inner, child, f"{path}.{key}")
+        elif not allows_unknown:
+            errors.append(f"{path}.{key}: field not declared in schema")
+    return errors
 
 
 def _of_list(value: Any, schema: Schema, path: str) -> list[str]:
     if not isinstance(value, list):
         return [f"{path}: expected list, got &{{{go_value(value)}}}"]
     keys = list_keys(schema)
-    names = [f"[{item_name(item, keys)}]" for item in value] if keys is not None else []
-    found = [f"{path}: duplicate entries for key {name}" for name, n in Counter(names).items() if n > 1]
-    for index, item in enumerate(value):
+    names = [f"[{item_name(element, keys)}]" for element in value] if keys is not None else []
+    errors = [
+        f"{path}: duplicate entries for key {name}" for name, count in Counter(names).items() if count > 1
+    ]
+    for index, element in enumerate(value):
         where = names[index] if names else f"[{index}]"
-        found += _errors(item, schema.get("items") or {}, path + where)
-    return found
+        errors += _errors(element, schema.get("items") or {}, path + where)
+    return errors
