@@ -41,8 +41,10 @@ _TYPES: Final = {
 REPORT_POLICY: Final = (
     f"{CLOSED}; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:; sandbox allow-scripts"
 )
-"""A report has its script and style in itself and an origin of its own: it reaches nothing, here or
-elsewhere. Its own <meta> names the one script that may run."""
+"""The content security policy of a report, which inlines its script and style.
+
+The report gets an origin of its own and can reach nothing. Its own <meta> names the one script that may run.
+"""
 
 
 class Artifacts:
@@ -69,16 +71,16 @@ class Artifacts:
 
     async def runs(self, request: web.Request) -> web.Response:
         namespace, name = request.query.get("namespace"), request.query.get("name")
-        if not all(is_name(each) for each in (namespace, name) if each):
+        if not all(is_name(value) for value in (namespace, name) if value):
             raise web.HTTPBadRequest(text="namespace and name are Kubernetes names: a-z, 0-9, '-' and '.'\n")
-        found = await asyncio.to_thread(self._store.runs, namespace or None, name or None)
-        return _json(RunList(tuple(self._now(run) for run in found)))
+        stored_runs = await asyncio.to_thread(self._store.runs, namespace or None, name or None)
+        return _json(RunList(tuple(self._now(run) for run in stored_runs)))
 
     async def run(self, request: web.Request) -> web.Response:
-        found = self._find(request)
-        if found is None:
+        stored = self._find(request)
+        if stored is None:
             raise _no_run(request)
-        return _json(self._now(found))
+        return _json(self._now(stored))
 
     async def live(self, request: web.Request) -> web.Response:
         namespace, name = request.match_info["namespace"], request.match_info["name"]
@@ -91,47 +93,50 @@ class Artifacts:
         return _json(view)
 
     async def names(self, request: web.Request) -> web.Response:
-        found = self._find(request)
-        if found is None and "uid" in request.match_info:
+        stored = self._find(request)
+        if stored is None and "uid" in request.match_info:
             raise _no_run(request)
-        names = [] if found is None else list(found.summary.files)
-        if found is not None and self._tokens.may_read_run(request, found.summary.uid):
-            names += [name for name in TOKEN_ONLY_FILES if (found.path / name).is_file()]
+        names = [] if stored is None else list(stored.summary.files)
+        if stored is not None and self._tokens.may_read_run(request, stored.summary.uid):
+            names += [name for name in TOKEN_ONLY_FILES if (stored.path / name).is_file()]
         return web.json_response({"artifacts": names})
 
     async def issue_ticket(self, request: web.Request) -> web.Response:
         self._tokens.require_token(request)
-        found = self._find(request)
-        if found is None:
+        stored = self._find(request)
+        if stored is None:
             raise _no_run(request)
-        return web.json_response({"ticket": self._tokens.issue_ticket(found.summary.uid)})
+        return web.json_response({"ticket": self._tokens.issue_ticket(stored.summary.uid)})
 
     async def file(self, request: web.Request) -> web.StreamResponse:
-        """Only the known names are served, so no path can lead elsewhere."""
+        """Serves one file of a run. Only known names are served, so no path can lead elsewhere."""
         file = request.match_info["file"]
         if file not in (*ARTIFACTS, *TOKEN_ONLY_FILES):
             raise web.HTTPNotFound(
                 text=f"there is no artifact {file[:100]!r}: ask for one of {', '.join(ARTIFACTS)}\n"
             )
-        found = self._find(request)
-        if found is None:
+        stored = self._find(request)
+        if stored is None:
             raise _no_run(request)
-        if not (found.path / file).is_file():
+        if not (stored.path / file).is_file():
             raise web.HTTPNotFound(text=f"the run has no {file} (yet)\n")
         suffix = file[file.rindex(".") :]
         headers = {"Content-Type": f"{_TYPES[suffix]}; charset=utf-8", "Cache-Control": "no-cache"}
         if suffix == ".html":
             headers["Content-Security-Policy"] = REPORT_POLICY
-        if file in TOKEN_ONLY_FILES or (file in PUBLIC_VARIANTS and has_private_files(found.path)):
+        if file in TOKEN_ONLY_FILES or (file in PUBLIC_VARIANTS and has_private_files(stored.path)):
             headers["Cache-Control"] = "no-store"
-            if not self._tokens.may_read_run(request, found.summary.uid):
-                if file in PUBLIC_VARIANTS and (variant := found.path / PUBLIC_VARIANTS[file]).is_file():
+            if not self._tokens.may_read_run(request, stored.summary.uid):
+                if file in PUBLIC_VARIANTS and (variant := stored.path / PUBLIC_VARIANTS[file]).is_file():
                     return web.FileResponse(variant, headers=headers)
                 self._tokens.require_token(request)
-        return web.FileResponse(found.path / file, headers=headers)
+        return web.FileResponse(stored.path / file, headers=headers)
 
     def _find(self, request: web.Request) -> StoredRun | None:
-        """Only names that Kubernetes allows lead anywhere: an escaped `../` is none."""
+        """Returns the run that the request's path names, or None.
+
+        Only names that Kubernetes allows are looked up, which excludes an escaped `../`.
+        """
         names = request.match_info
         if not all(is_name(value) for key, value in names.items() if key != "file"):
             return None
@@ -147,14 +152,16 @@ class Artifacts:
 
 
 def is_name(text: str) -> bool:
-    """Whether Kubernetes could have an object of this name, or this uid."""
+    """Returns whether the text is a valid Kubernetes name or uid."""
     return len(text) <= MAX_NAME and _NAME.fullmatch(text) is not None
 
 
 def _no_run(request: web.Request) -> web.HTTPNotFound:
     names = request.match_info
-    what = f"no run {names['uid'][:100]!r}" if "uid" in names else f"no run of {names['name'][:100]!r}"
-    return web.HTTPNotFound(text=f"there is {what} here (any more): /v1/runs lists those that are kept\n")
+    description = f"no run {names['uid'][:100]!r}" if "uid" in names else f"no run of {names['name'][:100]!r}"
+    return web.HTTPNotFound(
+        text=f"there is {description} here (any more): /v1/runs lists those that are kept\n"
+    )
 
 
 def _json(document: msgspec.Struct) -> web.Response:

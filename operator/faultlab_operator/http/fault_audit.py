@@ -43,6 +43,7 @@ class FaultAudit:
         return web.Response(body=msgspec.json.encode(nodes), content_type="application/json")
 
     async def audit(self, node: str) -> NodeAudit:
+        """Classifies a node's injections as active or left over, and lists its missing capabilities."""
         expected = self._expected()
         try:
             injections = (await self._agents.active(node)).injections
@@ -51,10 +52,8 @@ class FaultAudit:
             capabilities = (await self._agents.capabilities(node)).capabilities
         except AgentError as error:
             return NodeAudit(node, error=str(error))
-        active, leftovers = (
-            set[str](),
-            {f"{self._place(each.container_id)}: {each.description}" for each in traces},
-        )
+        active: set[str] = set()
+        leftovers = {f"{self._place(trace.container_id)}: {trace.description}" for trace in traces}
         for state in injections:
             text = f"pod {state.pod.namespace}/{state.pod.name}: fault {'/'.join(state.id.split('/')[:2])}"
             if state.owner == OWNER and state.id in expected:
@@ -64,14 +63,14 @@ class FaultAudit:
             else:
                 leftovers.add(f"{text} should not be active; its lease ends in {state.lease_remaining_ms} ms")
         unsupported = tuple(
-            f"{each.name}: {each.message}"
-            for each in capabilities
-            if not each.available and each.name not in _NEEDED_BY_NO_FAULT
+            f"{capability.name}: {capability.message}"
+            for capability in capabilities
+            if not capability.available and capability.name not in _NEEDED_BY_NO_FAULT
         )
         return NodeAudit(node, tuple(sorted(active)), tuple(sorted(leftovers)), unsupported)
 
     def _expected(self) -> set[str]:
-        """The ids of faults that are active, or that the agents are only just removing."""
+        """Returns the ids of the faults that are active, or that the agents are still removing."""
         now = self._services.clock.now()
         return {
             fault.id
@@ -81,16 +80,18 @@ class FaultAudit:
         }
 
     def _runs(self) -> set[str]:
-        """The owners of injections that belong to a run in progress."""
+        """Returns the injection owners of all runs in progress."""
         scenarios = self._services.cache.list("Scenario")
-        running = (each for each in scenarios if (each.get("status") or {}).get("phase") != "Done")
-        return {run_owner(each["metadata"].get("uid", "")) for each in running}
+        running = (
+            scenario for scenario in scenarios if (scenario.get("status") or {}).get("phase") != "Done"
+        )
+        return {run_owner(scenario["metadata"].get("uid", "")) for scenario in running}
 
     def _place(self, container_id: str) -> str:
         if not container_id:
             return "the node"
         for pod in self._services.cache.list("Pod"):
             containers = container_statuses(pod)
-            if any(each.get("containerID", "").endswith(container_id) for each in containers):
+            if any(container.get("containerID", "").endswith(container_id) for container in containers):
                 return f"pod {pod['metadata']['namespace']}/{pod['metadata']['name']}"
         return f"container {container_id}"

@@ -1,4 +1,4 @@
-"""`GET /v1/faults/support`: which faults each node can do, by the rule that refuses a fault in a run."""
+"""`GET /v1/faults/support`: which faults each node supports, by the rule that refuses faults in a run."""
 
 import asyncio
 from collections.abc import Iterator
@@ -19,7 +19,7 @@ from faultlab_operator.faults.target_selection import missing_capability
 from faultlab_operator.services import Services
 
 MAX_REQUESTS: Final = 32
-"""Requests to agents at one time, of all callers: the renewals of leases share the pool of connections."""
+"""The limit on concurrent requests to agents, for all callers. Lease renewals share the connection pool."""
 AGENT_TIMEOUT_S: Final = 10.0
 """An agent that has just started answers only when its checks have ended."""
 TOTAL_TIMEOUT_S: Final = 20.0
@@ -60,19 +60,19 @@ class FaultSupportReport:
             return NodeSupport(name, _without_agent("unknown", NOT_READY))
         try:
             async with asyncio.timeout(TOTAL_TIMEOUT_S), self._requests:
-                found = await self._agents.capabilities(name, AGENT_TIMEOUT_S)
+                capabilities = await self._agents.capabilities(name, AGENT_TIMEOUT_S)
         except (AgentError, TimeoutError) as error:
             missing = explain_missing_agent(node, self._agents.pods(), self._agents.namespace)
             if missing is not None:
                 return NodeSupport(name, _without_agent("unsupported", missing))
             detail = str(error) or f"no answer within {TOTAL_TIMEOUT_S:.0f} s"
             return NodeSupport(name, _without_agent("unknown", _SILENT), error=detail)
-        faults = tuple(_support(kind, variant, needs, found) for kind, variant, needs in _uses())
-        return NodeSupport(name, faults, found.version, found.kernel)
+        faults = tuple(_support(kind, variant, needs, capabilities) for kind, variant, needs in _uses())
+        return NodeSupport(name, faults, capabilities.version, capabilities.kernel)
 
 
 def _uses() -> Iterator[tuple[str, str, tuple[str, ...]]]:
-    """Each kind and each of its variants, with the capabilities that it needs."""
+    """Yields (kind, variant, required capabilities) for each fault kind and each of its variants."""
     for name, kind in FAULTS.items():
         needs = (kind.needs,) if kind.needs else ()
         yield name, "", needs
@@ -89,8 +89,11 @@ def _support(kind: str, variant: str, needs: tuple[str, ...], found: Capabilitie
 
 
 def _without_agent(state: State, why: Explanation) -> tuple[FaultSupport, ...]:
-    """A kind that acts through the API server needs no agent."""
-    faults = []
+    """Returns the support of all faults on a node whose agent is unavailable.
+
+    Kinds that act through the API server need no agent, and stay supported.
+    """
+    faults: list[FaultSupport] = []
     for kind, variant, needs in _uses():
         if needs:
             faults.append(FaultSupport(kind, variant, state, why.reason, why.remedy))

@@ -1,15 +1,15 @@
-"""Restricts browser requests on ports that know no authentication and that may be mapped to a localhost.
+"""Restricts browser requests on ports that have no authentication and may be mapped to localhost.
 
 Any web page can make its reader's browser send requests to localhost. So:
 
-- a request must name this server as its users do (Host): an IP address, localhost, a cluster's service
-  name, or the host of FAULTLAB_PAGES_URL or FAULTLAB_LOCUST_URL. A name that its owner lets point here
-  (DNS rebinding) is refused. Programs that come through pods/proxy, which passes on the name of the API
-  server, send PROGRAM_HEADER: pages cannot make a browser send a header whose name begins with Sec-.
-- a request that changes something must come from this server's own pages (Origin). A proxy (pods/proxy of an
-  API server) says in X-Forwarded-Host how the browser named it; no page can make a browser send that header
-  elsewhere, since no preflight is ever allowed here.
-- Locust changes things by GET too, which `own_page_only` refuses to other sites' pages by Sec-Fetch-Site.
+- The Host header must name this server as its users do: an IP address, localhost, a cluster's service name,
+  or the host of FAULTLAB_PAGES_URL or FAULTLAB_LOCUST_URL. Any other name that resolves to this server (DNS
+  rebinding) is refused. Programs that come through pods/proxy, which passes on the API server's name, send
+  PROGRAM_HEADER: pages cannot make a browser send a header whose name begins with Sec-.
+- A request that changes something must come from this server's own pages (Origin). A proxy (an API server's
+  pods/proxy) gives the host that the browser used in X-Forwarded-Host. No page can make a browser send that
+  header to another site, since no preflight is ever allowed here.
+- Locust also changes things by GET, so `require_same_origin` refuses other sites' pages by Sec-Fetch-Site.
 """
 
 import ipaddress
@@ -24,17 +24,20 @@ PROGRAM_HEADER: Final = "Sec-Faultlab"
 SERVICE_SUFFIXES: Final = (".svc", ".svc.cluster.local", ".localhost")
 _DEFAULT_PORTS: Final = {"http": 80, "https": 443}
 CLOSED: Final = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-"""The content security policy of everything that does not bring its own."""
+"""The default content security policy, which allows nothing."""
 
 
 def guarded(urls: tuple[str, ...]) -> Middleware:
-    """The middleware; `urls` are the addresses under which people know the lab's pages."""
-    known = frozenset(filter(None, (urlsplit(url).hostname for url in urls)))
+    """Returns the middleware that checks Host and Origin.
+
+    `urls` are the public addresses of the lab's pages.
+    """
+    known_hosts = frozenset(filter(None, (urlsplit(url).hostname for url in urls)))
 
     @web.middleware
     async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
         authority = request.headers.get("Host", "")
-        if PROGRAM_HEADER not in request.headers and not is_known_host(authority, known):
+        if PROGRAM_HEADER not in request.headers and not is_known_host(authority, known_hosts):
             raise web.HTTPForbidden(
                 text=f"the host {authority[:200]!r} is not known here: use an IP address or localhost, or "
                 "set FAULTLAB_PAGES_URL to the address that you use\n"
@@ -49,7 +52,7 @@ def guarded(urls: tuple[str, ...]) -> Middleware:
 
 
 async def add_headers(_request: web.Request, response: web.StreamResponse) -> None:
-    """A signal handler of `on_response_prepare`: on every answer, refusals too."""
+    """Adds security headers to every response, including refusals. Registered with `on_response_prepare`."""
     headers = response.headers
     headers.setdefault("Content-Security-Policy", CLOSED)
     headers.setdefault("Cache-Control", "no-store")
@@ -61,7 +64,7 @@ async def add_headers(_request: web.Request, response: web.StreamResponse) -> No
 
 
 def is_known_host(authority: str, known: frozenset[str]) -> bool:
-    """Whether a Host header names this server in a way that no stranger's DNS can."""
+    """Returns whether a Host header names this server in a way that a stranger's DNS cannot."""
     host = _split(f"//{authority}")[0]
     if not host or "@" in authority:
         return False
@@ -76,19 +79,22 @@ def is_known_host(authority: str, known: frozenset[str]) -> bool:
 
 
 def own_page_only(request: web.Request) -> None:
-    """Raises HTTPForbidden where the browser says that another site's page made it ask."""
+    """Raises HTTPForbidden if the browser reports that another site's page caused the request."""
     if request.headers.get("Sec-Fetch-Site", "none") not in ("none", "same-origin"):
         raise web.HTTPForbidden(text="this is only served to pages of the same site\n")
 
 
 def _from_own_page(request: web.Request) -> bool:
-    """Programs send no Origin; a browser always does with what changes something."""
+    """Returns whether a request that changes something comes from this server's pages or from a program.
+
+    Programs send no Origin, whereas a browser always sends one with such a request.
+    """
     origin = request.headers.get("Origin")
     if origin is None:
         return request.headers.get("Sec-Fetch-Site", "none") in ("none", "same-origin")
     scheme = urlsplit(origin).scheme if _split(origin)[0] else ""
-    ours = [request.headers.get(name, "") for name in ("Host", "X-Forwarded-Host")]
-    return any(_same(origin, f"{scheme}://{authority}") for authority in ours if authority)
+    own_authorities = [request.headers.get(name, "") for name in ("Host", "X-Forwarded-Host")]
+    return any(_same(origin, f"{scheme}://{authority}") for authority in own_authorities if authority)
 
 
 def _same(one: str, other: str) -> bool:
@@ -97,7 +103,7 @@ def _same(one: str, other: str) -> bool:
 
 
 def _split(url: str) -> tuple[str, int | None]:
-    """Host and port, the scheme's own where none is given; an empty host for what is no address."""
+    """Returns a URL's (host, port), with the scheme's default port. The host is "" for an invalid URL."""
     try:
         parts = urlsplit(url)
         return parts.hostname or "", parts.port or _DEFAULT_PORTS.get(parts.scheme)

@@ -26,42 +26,42 @@ from faultlab_operator.scenario.retention import under_way
 from faultlab_operator.services import Services
 
 MAX_SHOWN: Final = 200
-"""Finished runs on the page, the newest; `/v1/runs` has them all."""
+"""The limit on finished runs on the page, which shows the newest. `/v1/runs` has them all."""
 
 MAX_REASON: Final = 240
-"""Characters of a reason on the page."""
+"""The limit on the characters of a reason on the page."""
 
 NO_EVENTS: Final = 2**53
-"""Behind every event: the page shows none."""
+"""An event id after every event, for a live view without events."""
 
 
 @dataclass(frozen=True, slots=True)
 class Running:
-    """A scenario that is not done."""
+    """A row of the index for a scenario that is still running."""
 
     view: LiveView
     title: str
     leader: str
     locust_url: str
-    """The URL of its load's page; empty while there is none, or where no browser reaches it."""
+    """The URL of the load's page; empty if there is none yet, or if no browser can reach it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Finished:
-    """A run that is over."""
+    """A row of the index for a finished run."""
 
     run: RunSummary
     verdict: str
-    """The verdict's word, or why there is none."""
+    """The verdict, or why there is none."""
     reason: str
     files: tuple[tuple[str, int], ...]
-    """Names and sizes, the report first."""
+    """The (name, size) of each file, the report first."""
     when: str
-    """How long ago it began, and how long it took."""
+    """How long ago the run began, and how long it took."""
 
 
 class Index:
-    """The page's handler."""
+    """Serves the index page."""
 
     def __init__(
         self, services: Services, store: RunStore, live: LiveViews, masked_scenarios: MaskedScenarios
@@ -74,18 +74,18 @@ class Index:
     async def page(self, _request: web.Request) -> web.Response:
         stored = await asyncio.to_thread(self._store.runs)
         cache = self._services.cache
-        over = [
+        finished_runs = [
             run.summary
             for run in stored
             if not under_way(run, cache.get("Scenario", run.summary.namespace, run.summary.name))
         ]
-        over.reverse()
+        finished_runs.reverse()
         now = self._services.clock.now()
         return html_page(
             "index.html",
             running=[run async for run in self._running()],
-            finished=[_finished(run, now) for run in over[:MAX_SHOWN]],
-            more=max(0, len(over) - MAX_SHOWN),
+            finished=[_finished(run, now) for run in finished_runs[:MAX_SHOWN]],
+            more=max(0, len(finished_runs) - MAX_SHOWN),
             locust_url=self._services.settings.locust_url,
             report_file=REPORT_FILE,
         )
@@ -98,12 +98,12 @@ class Index:
             try:
                 scenario = Scenario.parse(obj)
             except ValidationError:
-                continue  # the reconciler says so in the log; there is nothing to show
+                continue  # the reconciler logs that; there is nothing to show
             view = self._live.view(metadata["namespace"], metadata["name"], NO_EVENTS)
             if view is not None:
                 masked = await asyncio.shield(self._masked_scenarios.start(scenario))
                 heading = masked.title or scenario.metadata.name
-                leader = who_leads({each.name: each for each in view.members})
+                leader = who_leads({member.name: member for member in view.members})
                 yield Running(view, heading, leader or "", self._locust(scenario))
 
     def _locust(self, scenario: Scenario) -> str:
@@ -119,12 +119,12 @@ class Index:
 
 def _finished(run: RunSummary, now: datetime) -> Finished:
     verdict = run.verdict or ("Deleted" if run.phase == "Abandoned" else "None")
-    files = sorted(run.files.items(), key=lambda each: each[0] != REPORT_FILE)
+    files = sorted(run.files.items(), key=lambda file: file[0] != REPORT_FILE)
     return Finished(run, verdict, _why(run), tuple(files), _when(run, now))
 
 
 def _why(run: RunSummary) -> str:
-    """The first reason; the report has all of them."""
+    """Returns the first reason why a run did not pass, shortened. The report has all of them."""
     reason = next(iter(run.reasons), "")
     if run.phase == "Abandoned":
         reason = "its Scenario was deleted before there was a verdict"

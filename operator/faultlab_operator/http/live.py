@@ -23,7 +23,7 @@ MAX_EVENTS = 500
 """The limit per response; the next request continues from there."""
 
 MAX_TAILS = 8
-"""Runs whose events are held for followers; the longest unused one goes."""
+"""How many runs' events are cached for followers. The least recently used is evicted."""
 
 
 class LiveViews:
@@ -35,7 +35,10 @@ class LiveViews:
         self._tails: dict[Path, _Tail] = {}
 
     def view(self, namespace: str, name: str, after: int) -> LiveView | None:
-        """None if there is no such scenario."""
+        """Builds a scenario's live view with the events after id `after`.
+
+        Returns None if it does not exist.
+        """
         obj = self._services.cache.get("Scenario", namespace, name)
         if obj is None:
             return None
@@ -46,7 +49,9 @@ class LiveViews:
             name=name,
             namespace=namespace,
             phase=status.phase or "Pending",
-            phases=tuple(PhaseRecord(each.name, each.started_at, each.ended_at) for each in status.phases),
+            phases=tuple(
+                PhaseRecord(phase.name, phase.started_at, phase.ended_at) for phase in status.phases
+            ),
             elapsed_ms=self._elapsed_ms(scenario),
             expected_ms=expected_ms(scenario.spec),
             members=self._members(scenario),
@@ -60,7 +65,7 @@ class LiveViews:
         )
 
     def _load(self, scenario: Scenario) -> LoadStatus | None:
-        """The load's status, or that of all who write histories in its place."""
+        """Returns the load's status, or without a load the merged status of the pods that write histories."""
         namespace, hub = scenario.metadata.namespace, self._services.loads
         if scenario.spec.load is None:
             return as_one(seen_by(hub, namespace, writers(scenario, self._services.cache)))
@@ -75,9 +80,10 @@ class LiveViews:
 
     def _members(self, scenario: Scenario) -> tuple[MemberView, ...]:
         hub = self._services.members
-        return tuple(
-            view for system in systems_of(scenario) for _, view in sorted(hub.statuses(system).items())
-        )
+        members: list[MemberView] = []
+        for system in systems_of(scenario):
+            members += [view for _, view in sorted(hub.statuses(system).items())]
+        return tuple(members)
 
     def _cut_edges(self, scenario: Scenario) -> tuple[CutEdge, ...]:
         """Returns the edges that are currently cut."""
@@ -99,7 +105,7 @@ class LiveViews:
 
 
 class _Tail:
-    """The events of one file, read as they come."""
+    """Reads a run's event file incrementally, as it grows."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -109,7 +115,7 @@ class _Tail:
         self._events: list[RunEvent] = []
 
     def after(self, event_id: int) -> tuple[RunEvent, ...]:
-        """The first MAX_EVENTS events with a greater id, oldest first."""
+        """Returns the first MAX_EVENTS events with a greater id, oldest first."""
         self._read()
         later = [event for event in self._events if event.id > event_id]
         return tuple(sorted(later, key=lambda event: event.id)[:MAX_EVENTS])
@@ -124,9 +130,9 @@ class _Tail:
                 chunk = lines.read()
         except FileNotFoundError:
             return
-        whole = chunk.rfind(b"\n") + 1
-        self._offset += whole
-        for line in chunk[:whole].splitlines():
+        complete_bytes = chunk.rfind(b"\n") + 1
+        self._offset += complete_bytes
+        for line in chunk[:complete_bytes].splitlines():
             event = weighed(self._decode(line))
             if event.weight != "checkpoint":
                 self._events.append(event)

@@ -1,4 +1,4 @@
-"""Tells each load of the faults and leaders around it, for the Faults tab of Locust's page.
+"""Sends each load its system's faults and leaders, for the Faults tab of Locust's page.
 
 A load's page is reached in several ways, and not all of them pass the operator. So the operator pushes events
 to the load, and the page has one source. Each load gets only its own system's events.
@@ -42,6 +42,7 @@ class LoadNews:
         self._not_before: dict[str, float] = {}
 
     async def lifetime(self, _app: web.Application) -> AsyncIterator[None]:
+        """Publishes changes in the background while the application runs. Registered with `cleanup_ctx`."""
         task = asyncio.create_task(self._run(), name="load news")
         yield
         task.cancel()
@@ -74,7 +75,8 @@ class LoadNews:
 
     def _list_loads(self) -> dict[str, tuple[str, Key]]:
         """Returns each load's name at the hub and its system, by an id that no later load has."""
-        cache, loads = self._services.cache, {}
+        cache = self._services.cache
+        loads: dict[str, tuple[str, Key]] = {}
         for obj in cache.list("LoadTest"):
             key, system = key_of(obj), obj["spec"]["system"]
             loads[str(obj["metadata"].get("uid"))] = (
@@ -90,29 +92,34 @@ class LoadNews:
         return loads
 
     async def _send(self, uid: str, name: str, system: Key) -> None:
-        of = id_of(system)
-        changes, following = self._news(self._next.get(uid))
-        wanted = [about for change in changes if (about := concerning(of, change)) is not None]
-        page = next((change.page for change in wanted if isinstance(change, Lab)), "")
+        system_id = id_of(system)
+        changes, next_entry = self._news(self._next.get(uid))
+        relevant = [filtered for change in changes if (filtered := concerning(system_id, change)) is not None]
+        page = next((change.page for change in relevant if isinstance(change, Lab)), "")
         try:
-            if wanted:
-                await self._services.loads.inform(system.namespace, name, LabNews(tuple(wanted), page))
+            if relevant:
+                await self._services.loads.inform(system.namespace, name, LabNews(tuple(relevant), page))
         except MemberUnreachable as error:
             log.debug("%s", error)
             self._next.pop(uid, None)
             self._not_before[uid] = self._services.clock.monotonic() + AGAIN_S
         else:
-            self._next[uid] = following
+            self._next[uid] = next_entry
 
     def _news(self, first: int | None) -> tuple[Iterable[Change], int]:
-        """Returns the changes from `first` on, or a full snapshot if that is None or no longer retained."""
+        """Returns (the changes from entry `first` on, the next entry's number).
+
+        If `first` is None or no longer retained, the only change is a full snapshot.
+        """
         read = None if first is None else self._journal.read(first)
         if read is None:
             now_ms = int(self._services.clock.now().timestamp() * 1000)
-            lab, following = self._journal.lab(now_ms)
-            return [_decode(lab)], following
-        events, following = read
-        return [_decode(each.partition(b"\ndata: ")[2]) for each in events.split(b"\n\n") if each], following
+            lab, next_entry = self._journal.lab(now_ms)
+            return [_decode(lab)], next_entry
+        events, next_entry = read
+        return [
+            _decode(frame.partition(b"\ndata: ")[2]) for frame in events.split(b"\n\n") if frame
+        ], next_entry
 
 
 def concerning(system: str, change: Change) -> Change | None:
@@ -121,9 +128,9 @@ def concerning(system: str, change: Change) -> Change | None:
         case Lab():
             return msgspec.structs.replace(
                 change,
-                systems=tuple(each for each in change.systems if each.id == system),
-                faults=tuple(each for each in change.faults if _is_near(system, each)),
-                runs=tuple(_without_files(each) for each in change.runs if system in each.systems),
+                systems=tuple(state for state in change.systems if state.id == system),
+                faults=tuple(fault for fault in change.faults if _is_near(system, fault)),
+                runs=tuple(_without_files(run) for run in change.runs if system in run.systems),
                 loads=(),
                 spreads=(),
                 holds=(),

@@ -1,8 +1,8 @@
-"""Locust's own pages, by way of the operator: `/NAMESPACE/POD/...` goes to that load pod's port.
+"""Proxies Locust's own pages: `/NAMESPACE/POD/...` goes to that load pod's port.
 
-Only pods that the operator knows as a LoadTest's pod or a system's dashboard are reached, at the address that
-their status gives. `/` leads to the only load that runs, or lists those that do. Locust's page asks by
-relative addresses, so it works under any prefix; redirects are made relative for the same reason.
+Only pods that the operator knows as a LoadTest's pod or a system's dashboard are reached, at the address in
+their status. `/` redirects to the only running load, or lists the running ones. Locust's page uses relative
+URLs, so it works under any prefix; redirects are made relative for the same reason.
 """
 
 import asyncio
@@ -25,13 +25,13 @@ from faultlab_operator.loads.pod import COMPONENT
 from faultlab_operator.services import Services
 
 MAX_BODY: Final = 1024 * 1024
-"""Bytes of a request; Locust's own are some hundred."""
+"""The limit on a request's body. Locust's own requests have a few hundred bytes."""
 MAX_CONNECTIONS: Final = 64
 CONNECT_S: Final = 3.0
 SILENCE_S: Final = 30.0
-"""Without a byte from the pod for this long, the answer is given up."""
+"""The response is abandoned if the pod sends nothing for this long."""
 BODY_S: Final = 10.0
-"""How long a request's body may take to come in."""
+"""How long a request's body may take to arrive."""
 
 _HOP_BY_HOP: Final = frozenset(
     {
@@ -40,8 +40,11 @@ _HOP_BY_HOP: Final = frozenset(
     }
 )  # fmt: skip
 _NOT_SENT: Final = _HOP_BY_HOP | {"host", "origin", "authorization", "cookie", "content-length", "expect"}
-"""Cookies of a localhost are those of everything on it: they are none of the pod's business. The operator has
-checked Origin against its own host. Locust would compare it with the pod's address, and refuse."""
+"""The request headers that are not forwarded.
+
+Cookies for localhost belong to everything that runs there, so the pod must not get them. The operator has
+checked Origin against its own host; Locust would compare it with the pod's address, and refuse.
+"""
 _NOT_RETURNED: Final = _HOP_BY_HOP | {"set-cookie", "set-cookie2"}
 COMPONENT_LABEL: Final = "app.kubernetes.io/component"
 _FRAMES: Final = "frame-ancestors 'none'"
@@ -79,7 +82,7 @@ class LocustProxy:
         return html_page("loads.html", pods=running, pages_url=self._services.settings.pages_url)
 
     async def enter(self, request: web.Request) -> web.Response:
-        """Relative links in the page need the slash at the end."""
+        """Redirects to the path with a trailing slash, which the page's relative links need."""
         return _redirect(f"{self._pod(request)['metadata']['name']}/")
 
     async def forward(self, request: web.Request) -> web.StreamResponse:
@@ -95,7 +98,7 @@ class LocustProxy:
         url = f"http://{url_host(address)}:{LOCUST_PORT}/{rest}" + (f"?{query}" if query else "")
         body = await _body(request)
         try:
-            answer = await self._client.request(
+            upstream = await self._client.request(
                 request.method,
                 URL(url, encoded=True),
                 headers=_forwarded(request),
@@ -106,8 +109,8 @@ class LocustProxy:
             raise web.HTTPBadGateway(
                 text=f"load pod {name} does not answer ({error or type(error).__name__}); it may be gone\n"
             ) from error
-        async with answer:
-            return await _stream(request, answer, rest)
+        async with upstream:
+            return await _stream(request, upstream, rest)
 
     def _load_pods(self) -> list[Mapping[str, Any]]:
         cache = self._services.cache
@@ -117,7 +120,10 @@ class LocustProxy:
         return [*(pod for pod in pods if controller_uid(pod) in uids), *dashboards]
 
     def _pod(self, request: web.Request) -> Mapping[str, Any]:
-        """Raises HTTPNotFound for everything that is not a load pod; an escaped name is none."""
+        """Returns the load pod that the path names.
+
+        Raises HTTPNotFound otherwise, also for an escaped name.
+        """
         namespace, name = request.rel_url.raw_path.split("/", 3)[1:3]
         for pod in self._load_pods():
             if (pod["metadata"]["namespace"], pod["metadata"]["name"]) == (namespace, name):
@@ -129,7 +135,7 @@ class LocustProxy:
 
 
 def _address(pod: Mapping[str, Any]) -> str | None:
-    """Where a pod that runs can be reached."""
+    """Returns the IP address of a running pod, or None."""
     status = pod.get("status") or {}
     address = status.get("podIP")
     return str(address) if address and status.get("phase") == "Running" and not is_terminating(pod) else None
@@ -139,24 +145,25 @@ async def _body(request: web.Request) -> bytes | None:
     """Reads the whole request body. Raises HTTPRequestEntityTooLarge beyond MAX_BODY."""
     if not request.body_exists:
         return None
-    taken = bytearray()
+    body = bytearray()
     try:
         async with asyncio.timeout(BODY_S):
             async for chunk in request.content.iter_any():
-                taken += chunk
-                if len(taken) > MAX_BODY:
-                    raise web.HTTPRequestEntityTooLarge(MAX_BODY, len(taken))
+                body += chunk
+                if len(body) > MAX_BODY:
+                    raise web.HTTPRequestEntityTooLarge(MAX_BODY, len(body))
     except TimeoutError as error:
         raise web.HTTPRequestTimeout(text=f"the request did not come in within {BODY_S:.0f} s\n") from error
-    return bytes(taken)
+    return bytes(body)
 
 
 def _forwarded(request: web.Request) -> list[tuple[str, str]]:
-    named = {each.strip().lower() for each in request.headers.get("Connection", "").split(",")}
+    """Returns the request's headers that are forwarded to the pod."""
+    hop_by_hop = {token.strip().lower() for token in request.headers.get("Connection", "").split(",")}
     return [
         (name, value)
         for name, value in request.headers.items()
-        if name.lower() not in _NOT_SENT and name.lower() not in named
+        if name.lower() not in _NOT_SENT and name.lower() not in hop_by_hop
     ]
 
 
@@ -172,14 +179,14 @@ async def _stream(request: web.Request, answer: aiohttp.ClientResponse, rest: st
             await response.write(chunk)
         await response.write_eof()
     except (aiohttp.ClientError, TimeoutError, OSError):
-        # Half an answer is out: only a broken connection can still say that it is not whole.
+        # Part of the response is already sent, so only a broken connection can show that it is incomplete.
         if request.transport is not None:
             request.transport.abort()
     return response
 
 
 def _relative(location: str, rest: str) -> str:
-    """A redirect within the pod, as seen from the path under the prefix; others stay."""
+    """Makes a redirect within the pod relative to the path `rest`. Other locations are unchanged."""
     parts = urlsplit(location)
     if parts.scheme or parts.netloc or not parts.path.startswith("/"):
         return location

@@ -20,9 +20,9 @@ POLICY: Final = (
 )
 """The theme has inline scripts, Mermaid inline styles, and the lessons' Python is WebAssembly."""
 TYPES: Final = {".js": "text/javascript", ".mjs": "text/javascript", ".wasm": "application/wasm"}
-"""Browsers insist on these, and a machine's own table of types may have others."""
+"""The content types that browsers insist on. A machine's own table of types may have others."""
 _PATH: Final = re.compile(r"(?:[\w-][\w.-]{0,100}/){0,12}[\w-][\w.-]{0,100}", re.ASCII)
-"""No part begins with a dot, so the path stays within the folder."""
+"""A valid path in the manual. No segment begins with a dot, so the path stays within the folder."""
 
 
 class Manual:

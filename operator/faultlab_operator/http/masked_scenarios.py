@@ -60,5 +60,7 @@ class MaskedScenarios:
 def _mask_scenario(scenario: Scenario) -> MaskedScenario:
     spec = scenario.spec
     secrets = Secrets(spec.wire())
-    masked = secrets.masked({"title": spec.title, "expect": [entry.wire() for entry in spec.expectations]})
+    masked = secrets.masked(
+        {"title": spec.title, "expect": [expectation.wire() for expectation in spec.expectations]}
+    )
     return MaskedScenario(masked["title"], tuple(map(read_expect_entry, masked["expect"])), secrets.masker)

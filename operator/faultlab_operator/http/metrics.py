@@ -25,11 +25,11 @@ class Spent(NamedTuple):
 
 
 Sample = tuple[str, tuple[str, ...], float | Spent]
-"""A metric's name in FAMILIES, its labels' values in their order, and the number."""
+"""A metric's name in FAMILIES, its label values in order, and its value."""
 
 
 class Family(NamedTuple):
-    """One metric, as `docs/metrics.md` has it."""
+    """The definition of one metric, as documented in `docs/metrics.md`."""
 
     type: Literal["gauge", "counter", "histogram"]
     labels: tuple[str, ...]
@@ -94,13 +94,13 @@ FAMILIES: Final[Mapping[str, Family]] = {
         "Latency in the last second as clients saw it, from the intended start; percentile is 50 or 99.",
     ),
 }
-"""By name, without the prefix."""
+"""The metrics by name, without the `faultlab_` prefix."""
 
 
 def render(
     snapshots: LabSnapshots, alarms: Mapping[str, int], queue: WorkQueue | None, *, ready: bool
 ) -> bytes:
-    """Prometheus' text format."""
+    """Renders all metrics in Prometheus' text format. `alarms` are the violation counts by system."""
     samples = [
         ("operator_ready", (), float(ready)),
         *_work(queue),
@@ -120,15 +120,19 @@ def _work(queue: WorkQueue | None) -> Iterator[Sample]:
 def samples_of(
     states: Iterable[State], loads: Mapping[str, LoadStatus], alarms: Mapping[str, int]
 ) -> Iterator[Sample]:
-    """The lab's metrics. `loads`: the latest status by id; `alarms`: counts by system."""
+    """Yields the lab's samples. `loads` has the latest status by id, `alarms` the counts by system."""
     for state in states:
         match state:
             case System():
                 yield from _system(state, alarms.get(state.id, 0))
             case Fault():
                 _, namespace, name = state.id.split("/")
-                of = (state.system or "//").split("/")[2]
-                yield "fault_standing", (namespace, state.kind, name, of), float(state.phase == "standing")
+                system_name = (state.system or "//").split("/")[2]
+                yield (
+                    "fault_standing",
+                    (namespace, state.kind, name, system_name),
+                    float(state.phase == "standing"),
+                )
             case Holds():
                 yield from _holds(state)
             case Spread():
@@ -151,8 +155,8 @@ def _system(system: System, alarms: int) -> Iterator[Sample]:
 
 def _holds(holds: Holds) -> Iterator[Sample]:
     _, namespace, name = holds.id.split("/")
-    for lock in sorted({hold.lock for hold in holds.holds}):
-        yield "lock_holders", (namespace, name, lock), sum(hold.lock == lock for hold in holds.holds)
+    for lock in sorted({tenure.lock for tenure in holds.holds}):
+        yield "lock_holders", (namespace, name, lock), sum(tenure.lock == lock for tenure in holds.holds)
 
 
 def _spread(spread: Spread) -> Iterator[Sample]:
@@ -191,10 +195,10 @@ class _Collector:
         self._samples = list(samples)
 
     def collect(self) -> Iterator[Metric]:
-        for name, described in FAMILIES.items():
-            family = _KINDS[described.type](f"faultlab_{name}", described.meaning, labels=described.labels)
-            for of, labels, value in self._samples:
-                if of != name:
+        for name, definition in FAMILIES.items():
+            family = _KINDS[definition.type](f"faultlab_{name}", definition.meaning, labels=definition.labels)
+            for sample_name, labels, value in self._samples:
+                if sample_name != name:
                     continue
                 if isinstance(value, Spent):
                     counts = accumulate(value.counts)

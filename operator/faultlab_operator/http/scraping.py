@@ -1,9 +1,9 @@
-"""All metrics of the lab through the pages' port, for a Prometheus that cannot reach pods.
+"""Serves all metrics of the lab through the pages' port, for a Prometheus that cannot reach pods.
 
-- `/v1/metrics/targets`: what there is to scrape, as Prometheus' `http_sd_configs` wants it.
-- `/v1/metrics/NAMESPACE/POD`: what that member, client of locks or agent answers to `/metrics`.
+- `/v1/metrics/targets`: the scrape targets, in the format of Prometheus' `http_sd_configs`.
+- `/v1/metrics/NAMESPACE/POD`: the `/metrics` of that member, lock client or agent.
 
-Only pods that the chart's PodMonitors find are reached, with the labels that these give, and only this path.
+Only the pods that the chart's PodMonitors select are reached, with the same labels, and only at this path.
 """
 
 from collections.abc import Iterator, Mapping
@@ -20,7 +20,7 @@ from faultlab_operator.services import Services
 
 INSTANCE: Final = "app.kubernetes.io/instance"
 TIMEOUT: Final = aiohttp.ClientTimeout(total=3.0)
-"""For a whole answer: a member that is paused is down for Prometheus, as it is for others."""
+"""The timeout for a whole response. A paused member is down for Prometheus, as it is for others."""
 
 
 class Source(NamedTuple):
@@ -46,49 +46,53 @@ class Scraping:
 
     async def targets(self, request: web.Request) -> web.Response:
         """Lists the targets under the host name of this request, or the one that a proxy forwarded."""
-        here = request.headers.get("X-Forwarded-Host", request.host)
-        found = [{"__metrics_path__": "/metrics", "instance": "operator"}]
+        host = request.headers.get("X-Forwarded-Host", request.host)
+        label_sets = [{"__metrics_path__": "/metrics", "instance": "operator"}]
         for namespace, pod, _, labels in self._sources():
             path = f"/v1/metrics/{namespace}/{pod}"
-            found.append(
+            label_sets.append(
                 {"__metrics_path__": path, "instance": pod, "namespace": namespace, "pod": pod, **labels}
             )
-        return web.json_response([{"targets": [here], "labels": labels} for labels in found])
+        return web.json_response([{"targets": [host], "labels": labels} for labels in label_sets])
 
     async def scrape(self, request: web.Request) -> web.Response:
-        """Proxies a pod's metrics. Raises HTTPNotFound for one that has no metrics of the lab, HTTPBadGateway
-        for one that is down."""
-        wanted = request.match_info["namespace"], request.match_info["pod"]
-        url = next((source.url for source in self._sources() if source[:2] == wanted), None)
+        """Proxies a pod's metrics.
+
+        Raises HTTPNotFound if the pod has no metrics of the lab, and HTTPBadGateway if it is down.
+        """
+        pod_key = request.match_info["namespace"], request.match_info["pod"]
+        url = next((source.url for source in self._sources() if source[:2] == pod_key), None)
         if url is None:
             raise web.HTTPNotFound(text="no member, client or agent of the lab has this name (any more)\n")
         try:
-            async with self._services.http.get(url, allow_redirects=False, timeout=TIMEOUT) as answer:
-                kind = answer.headers.get("Content-Type", "text/plain")
+            async with self._services.http.get(url, allow_redirects=False, timeout=TIMEOUT) as upstream:
+                kind = upstream.headers.get("Content-Type", "text/plain")
                 return web.Response(
-                    status=answer.status, body=await answer.read(), headers={"Content-Type": kind}
+                    status=upstream.status, body=await upstream.read(), headers={"Content-Type": kind}
                 )
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            why = str(error) or f"not within {TIMEOUT.total:g} s"
-            raise web.HTTPBadGateway(text=f"pod {wanted[1]} does not answer: {why}\n") from error
+            reason = str(error) or f"not within {TIMEOUT.total:g} s"
+            raise web.HTTPBadGateway(text=f"pod {pod_key[1]} does not answer: {reason}\n") from error
 
     def _sources(self) -> Iterator[Source]:
-        home = self._services.settings.namespace
+        operator_namespace = self._services.settings.namespace
         for pod in self._services.cache.list("Pod"):
             metadata, spec = pod["metadata"], pod.get("spec") or {}
             labels = metadata.get("labels") or {}
             address = (pod.get("status") or {}).get("podIP")
-            if labels.get(APP_NAME) == AGENT_APP and metadata["namespace"] == home:
-                port, whose = AGENT_PORT, {"node": spec.get("nodeName") or ""}
+            if labels.get(APP_NAME) == AGENT_APP and metadata["namespace"] == operator_namespace:
+                port, target_labels = AGENT_PORT, {"node": spec.get("nodeName") or ""}
             elif labels.get(MANAGED_BY) == "faultlab" and _has_admin_port(spec):
-                port, whose = ADMIN_PORT, {"system": labels.get(INSTANCE) or ""}
+                port, target_labels = ADMIN_PORT, {"system": labels.get(INSTANCE) or ""}
             else:
                 continue
             if address:
                 url = f"http://{url_host(address)}:{port}/metrics"
-                yield Source(metadata["namespace"], metadata["name"], url, whose)
+                yield Source(metadata["namespace"], metadata["name"], url, target_labels)
 
 
 def _has_admin_port(spec: Mapping[str, Any]) -> bool:
-    containers = spec.get("containers") or ()
-    return any(port.get("name") == "admin" for each in containers for port in each.get("ports") or ())
+    for container in spec.get("containers") or ():
+        if any(port.get("name") == "admin" for port in container.get("ports") or ()):
+            return True
+    return False

@@ -2,17 +2,17 @@
 
 Pages (`http_port`), read-only but for `POST /v1/lab/deeds` and `POST /v1/course/NAME/live`:
 
-- `/`: the lab's page (`observatory.files`). `/runs`: what runs and what ran, for people (`index`).
+- `/`: the lab's page (`web_ui.files`). `/runs`: current and past runs, for people (`index`).
 - `/manual/`: the manual's site (`manual`).
 - `/healthz`: the process runs. `/readyz`: it leads and has filled its caches; else 503 with the reason.
 - `/metrics`: the lab in numbers, for Prometheus (`metrics`).
-- `/v1/metrics/...`: the same of members and agents, for one that does not reach them itself (`scraping`).
+- `/v1/metrics/...`: the metrics of members and agents, for a Prometheus that cannot reach them (`scraping`).
 - `/v1/faults/audit`: active faults and leftovers on each node (`fault_audit`).
 - `/v1/faults/support`: which faults each node can do (`fault_support`).
 - `/v1/...`: live views, runs and their artifacts (`artifacts`).
 - `/v1/lab...`, `/v1/runs/UID/replay`, `.../proofs`, `.../differences`: the lab as browsers watch it
-  (`observatory`).
-- `/v1/course...`: the lessons (`observatory.lessons`).
+  (`web_ui`).
+- `/v1/course...`: the lessons (`web_ui.lessons`).
 
 Loads (`locust_port`): `locust`. What browsers may do on either: `guard`.
 """
@@ -44,7 +44,7 @@ from faultlab_operator.services import Services
 
 SHUTDOWN_S = 1.0
 Ready = Callable[[], str | None]
-"""Why the operator does not serve resources; None when it does."""
+"""Returns why the operator is not serving resources, or None if it is."""
 
 
 class Pages:
@@ -67,8 +67,11 @@ async def start(
     queue: WorkQueue | None = None,
     agents: Agents | None = None,
 ) -> Pages:
-    """Serves on all addresses; port 0 takes any. `key`: the agents', once it is known; without it nothing can
-    be done from the page. `queue`: whose work `/metrics` reports. Raises OSError if a port is taken."""
+    """Starts both servers on all addresses. Port 0 picks a free one. Raises OSError if a port is taken.
+
+    `key` returns the agents' key once it is known; without it, the web UI can perform no actions. `queue` is
+    the work queue that `/metrics` reports on.
+    """
     settings = services.settings
     apps = [build_pages(services, store, ready, key, queue), build_locust(services)]
     if agents is not None:
@@ -97,20 +100,20 @@ def build_pages(
     app = _application(services)
     live = LiveViews(services, store)
     artifacts = Artifacts(services, store, live, Tokens(key, services.settings.namespace))
-    observatory = Observatory(services, store, key)
-    app.cleanup_ctx.append(observatory.watch)
-    app.cleanup_ctx.append(LoadNews(services, observatory.journal).lifetime)
-    app.on_shutdown.append(observatory.end)
+    web_ui = Observatory(services, store, key)
+    app.cleanup_ctx.append(web_ui.watch)
+    app.cleanup_ctx.append(LoadNews(services, web_ui.journal).lifetime)
+    app.on_shutdown.append(web_ui.end)
     app.add_routes(
         [
-            *PageFiles(Index(services, store, live, observatory.masked_scenarios).page).routes(),
+            *PageFiles(Index(services, store, live, web_ui.masked_scenarios).page).routes(),
             *Manual().routes(),
             web.get("/healthz", _health),
             web.get("/readyz", _readiness(ready)),
-            web.get("/metrics", _metrics(services, ready, observatory.alarms, queue)),
+            web.get("/metrics", _metrics(services, ready, web_ui.alarms, queue)),
             *Scraping(services).routes(),
             *artifacts.routes(),
-            *observatory.routes(),
+            *web_ui.routes(),
         ]
     )
     return app
@@ -137,9 +140,9 @@ async def _health(_request: web.Request) -> web.Response:
 
 def _readiness(ready: Ready) -> Callable[[web.Request], Awaitable[web.Response]]:
     async def readiness(_request: web.Request) -> web.Response:
-        missing = ready()
-        if missing is not None:
-            return web.Response(status=503, text=f"{missing}\n")
+        reason = ready()
+        if reason is not None:
+            return web.Response(status=503, text=f"{reason}\n")
         return web.Response(text="ok\n")
 
     return readiness

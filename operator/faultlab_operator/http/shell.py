@@ -15,13 +15,13 @@ from faultlab_operator.http.guard import CLOSED
 from faultlab_operator.report.inline import source_hash
 
 EXAMPLE: Final = "raft-leader-partition"
-"""A scenario to begin with: it comes with the package, so that it is there without a checkout too."""
+"""A scenario to begin with. It ships with the package, so it is available without a checkout."""
 
 _OWN: Final = "faultlab_operator.http"
 
 
 def html_page(template: str, **values: object) -> web.Response:
-    """A template that extends `base.html`: a whole page, which refreshes itself while visible."""
+    """Renders a template that extends `base.html` as a whole page, which refreshes itself while visible."""
     # Jinja2 takes 2 MB, which an operator whose pages nobody opens does not need.
     from faultlab_operator.report.templating import environment
 
@@ -49,5 +49,5 @@ def _assets() -> _Assets:
 
 
 def _read(name: str) -> Markup:
-    """The lab's own style or script, which is not to be escaped."""
+    """Reads one of the lab's own styles or scripts, marked as safe from escaping."""
     return Markup(resources.files(_OWN).joinpath("assets", name).read_text(encoding="utf-8"))

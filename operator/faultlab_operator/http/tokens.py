@@ -17,7 +17,10 @@ TICKET_LIFETIME_S: Final = 600
 
 
 class Tokens:
-    """`key` returns the agents' key, or an empty string until it is known. `namespace` is the operator's."""
+    """Checks the page's token, and issues and checks tickets.
+
+    `key` returns the agents' key, or an empty string until it is known. `namespace` is the operator's.
+    """
 
     def __init__(self, key: Callable[[], str], namespace: str) -> None:
         self._key = key
@@ -27,7 +30,7 @@ class Tokens:
         return self._matches(request.headers.get(TOKEN_HEADER, ""), page_token(self._key()))
 
     def require_token(self, request: web.Request) -> None:
-        """Raises HTTPForbidden unless the request has the token."""
+        """Raises HTTPForbidden unless the request has the token, or a 503 until the key is known."""
         if not self._key():
             raise web.HTTPServiceUnavailable(text="the operator is still starting; try again\n")
         if not self.has_token(request):

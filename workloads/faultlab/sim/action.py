@@ -1,7 +1,6 @@
 """One fault of a run, as data: its effect, target, start and duration.
 
-An action names its target by role (`leader`, `follower`) where it is about the role; who that is shows when
-the moment has come.
+An action can name its target by role (`leader`, `follower`). The role is resolved when the action starts.
 """
 
 import msgspec
@@ -11,7 +10,7 @@ from .topologies import Cut
 
 
 class Action(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="camel"):
-    """One fault, or one order to the cluster."""
+    """One fault, or one command to the cluster."""
 
     id: int
     """The index in the original plan, which shrinking preserves."""
@@ -22,25 +21,29 @@ class Action(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rena
     """`leader`, `follower` (the `pick`th of those that do not lead) or a machine's name; empty: all."""
     pick: int = 0
     lasts_ns: int = 0
-    """The time until it is undone; 0 if there is nothing to undo."""
+    """The time until the action is undone; 0 if there is nothing to undo."""
     amount: float = 0.0
     """A quantity whose meaning depends on the kind; see `describe`."""
     cut: Cut = {}
-    """The links that a `cut` action blocks. A `target` first changes places with `pivot`."""
+    """The links that a `cut` action blocks. If there is a `target`, it is first swapped with `pivot`."""
     pivot: str = ""
     voters: tuple[str, ...] = ()
     """The voters that a `members` action requests."""
     detail: str = ""
 
     def describe(self) -> str:
-        """The action in a few words."""
+        """Returns a short description of the action, for traces."""
         parts: list[str] = [self.kind]
         if self.detail:
             parts.append(self.detail)
         if self.target:
             parts.append(self.target if self.target != "follower" else f"follower {self.pick}")
         if self.cut:
-            parts.append("; ".join(f"{who} does not hear {', '.join(of)}" for who, of in self.cut.items()))
+            parts.append(
+                "; ".join(
+                    f"{receiver} does not hear {', '.join(senders)}" for receiver, senders in self.cut.items()
+                )
+            )
         if self.voters:
             parts.append(", ".join(self.voters))
         if self.amount:

@@ -19,8 +19,7 @@ _BATCH = 8
 
 
 RunSeed = Callable[[int, str | None], SimulationOutcome]
-"""Runs a seed of one system, with one guard switched off if it is named. Must be a module-level function, so
-that it can be pickled."""
+"""Runs one seed of a system, optionally with a broken rule. Must be a picklable, module-level function."""
 
 
 class Tally(msgspec.Struct):
@@ -29,7 +28,7 @@ class Tally(msgspec.Struct):
     runs: int = 0
     failed: list[SimulationOutcome] = []
     marks: dict[str, int] = {}
-    """Seeds that reached each mark."""
+    """The number of seeds that reached each mark."""
     virtual_s: float = 0.0
     operations: int = 0
 
@@ -47,9 +46,10 @@ class Tally(msgspec.Struct):
 def run_campaign(
     run_seed: RunSeed, seeds: Sequence[int], jobs: int, rule: str | None = None
 ) -> Generator[SimulationOutcome, None, None]:
-    """Runs all `seeds` on `jobs` processes. Close the iterator to end it early; the processes end with it.
+    """Runs all `seeds` on `jobs` processes, and yields the outcomes as they finish.
 
-    A run that raises is an outcome that failed: the simulator or a member is broken, and the seed shows it.
+    Close the iterator to stop early, which also ends the processes. A run that raises yields a failed
+    outcome: the simulator or a member is broken, and the seed reproduces it.
     """
     if jobs == 1:
         for seed in seeds:
@@ -58,21 +58,21 @@ def run_campaign(
     end_descendants_with_me()
     # Not forked: the parent has threads of its own (a progress bar), which a fork would lose half-way.
     context = multiprocessing.get_context("spawn")
-    batches = iter([seeds[at : at + _BATCH] for at in range(0, len(seeds), _BATCH)])
+    batches = iter([seeds[offset : offset + _BATCH] for offset in range(0, len(seeds), _BATCH)])
     ignore_sigint = signal.SIGINT, signal.SIG_IGN
     pool = ProcessPoolExecutor(
         max_workers=jobs, mp_context=context, initializer=signal.signal, initargs=ignore_sigint
     )
-    waiting: set[Future[list[SimulationOutcome]]] = set()
+    pending: set[Future[list[SimulationOutcome]]] = set()
     try:
         with _interrupts_held():
             # All processes are started here: one with each batch, until there are enough.
             for batch in itertools.islice(batches, 2 * jobs):
-                waiting.add(pool.submit(_run_batch, run_seed, batch, rule))
-        while waiting:
-            done, waiting = wait(waiting, return_when=FIRST_COMPLETED)
+                pending.add(pool.submit(_run_batch, run_seed, batch, rule))
+        while pending:
+            done, pending = wait(pending, return_when=FIRST_COMPLETED)
             for batch in itertools.islice(batches, len(done)):
-                waiting.add(pool.submit(_run_batch, run_seed, batch, rule))
+                pending.add(pool.submit(_run_batch, run_seed, batch, rule))
             for future in done:
                 yield from future.result()
     finally:
@@ -97,15 +97,15 @@ def _interrupts_held() -> Generator[None]:
 
 
 def guarded(run_seed: RunSeed, seed: int, rule: str | None = None) -> SimulationOutcome:
-    """One run whose exception, if it raises one, is its violation."""
+    """Runs one seed, and turns an exception into a failed outcome."""
     try:
         return run_seed(seed, rule)
     except Exception as error:
-        where = traceback.extract_tb(error.__traceback__)[-1]
+        frame = traceback.extract_tb(error.__traceback__)[-1]
         return SimulationOutcome(
             seed=seed,
             ok=False,
-            violation=f"broken simulation: {error!r} at {where.name}, line {where.lineno}",
+            violation=f"broken simulation: {error!r} at {frame.name}, line {frame.lineno}",
             hash="",
             marks={},
             virtual_s=0.0,

@@ -28,14 +28,14 @@ class Case(msgspec.Struct, frozen=True, kw_only=True, rename="camel", forbid_unk
     options: Any
     plan: tuple[Action, ...]
     rule: str | None = None
-    """The guard that is switched off."""
+    """The rule that is deliberately broken, if any."""
     violation: str | None = None
     """The violation found when the case was saved."""
     hash: str = ""
     """The run's hash when the case was saved."""
 
     def simulate(self, trace: Trace | None) -> SimulationOutcome:
-        """Runs it; `trace` is called with every event."""
+        """Runs the case. `trace` is called with every event."""
         raise NotImplementedError
 
     def facts(self) -> dict[str, str]:
@@ -43,7 +43,7 @@ class Case(msgspec.Struct, frozen=True, kw_only=True, rename="camel", forbid_unk
         raise NotImplementedError
 
     def run(self, trace: list[TraceEvent] | None = None) -> SimulationOutcome:
-        """Runs it; `trace` takes in all events."""
+        """Runs the case. All events are appended to `trace`, if given."""
         return self.simulate(None if trace is None else trace.append)
 
 
@@ -51,7 +51,7 @@ CaseT = TypeVar("CaseT", bound=Case)
 
 
 def read_case(path: Path, kind: type[CaseT]) -> CaseT:
-    """A case that was written before; raises ValueError that says what is wrong, or OSError."""
+    """Reads a saved case. Raises ValueError if the file is malformed, or OSError."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)
     except msgspec.DecodeError as error:
@@ -61,7 +61,7 @@ def read_case(path: Path, kind: type[CaseT]) -> CaseT:
 
 
 def shrink_case(case: CaseT, violation: str, max_attempts: int = 150) -> tuple[CaseT, Shrunk[Any]]:
-    """A smaller case that breaks the same invariant as `violation`; and how that went."""
+    """Returns (a smaller case that breaks the same invariant as `violation`, the shrink result)."""
     invariant = invariant_of(violation)
 
     def fails(options: Any, plan: Sequence[Action]) -> bool:
@@ -73,12 +73,12 @@ def shrink_case(case: CaseT, violation: str, max_attempts: int = 150) -> tuple[C
 
 
 def invariant_of(violation: str) -> str:
-    """`election safety` of `election safety: m1 and m2 both lead term 3`."""
+    """Returns a violation's invariant: `election safety` for `election safety: m1 and m2 both lead`."""
     return violation.partition(":")[0]
 
 
 def write_case(directory: Path, case: Case) -> SimulationOutcome:
-    """Runs the case once more and writes the three files; raises OSError."""
+    """Runs the case again, and writes the case, its trace and its diagram. Raises OSError."""
     events: list[TraceEvent] = []
     outcome = case.run(events)
     case = msgspec.structs.replace(case, violation=outcome.violation, hash=outcome.hash)

@@ -18,7 +18,7 @@ from .trace import TraceEvent
 from .words import TraceFormatter, in_words
 
 MAX_MESSAGES = 20_000
-"""The last ones are drawn, which is where a violation is; the page says how many are left out."""
+"""The limit on messages in the diagram. The last ones are drawn, since a violation is at the end."""
 _MARKS = frozenset({"configuration", "snapshot", "installed", "disk", "mark", "told", "violation"})
 _PAGE = """<!doctype html>
 <html lang="en">
@@ -52,9 +52,9 @@ def render(
     formatter: TraceFormatter,
     focus: tuple[int, int] | None = None,
 ) -> str:
-    """The page. `events` are those of one run, in the order of time.
+    """Returns the diagram's HTML page. `events` are those of one run, in order of time.
 
-    `focus` is for a few chosen messages: the page opens on that time, and writes their words beside them.
+    `focus` is a time range with a few chosen messages: the page opens on it, and labels those messages.
     """
     document = {"headline": msgspec.to_builtins(headline), **diagram_data(events, formatter)}
     if focus:
@@ -71,9 +71,9 @@ def _asset(name: str) -> str:
 def diagram_data(events: Sequence[TraceEvent], formatter: TraceFormatter) -> dict[str, Any]:
     """Returns the data that the page draws: `Written` in web/src/diagram/run.ts, without the headline."""
     lanes = sorted({event.member for event in events if event.kind in ("started", "sent")}, key=_natural)
-    lane_of = {name: place for place, name in enumerate(lanes)}
+    lane_of = {name: index for index, name in enumerate(lanes)}
     end = max((event.at_ns for event in events), default=0)
-    messages, ends, left_out = _messages(events, formatter, lane_of, end)
+    messages, endpoints, left_out = _messages(events, formatter, lane_of, end)
     return {
         "lanes": lanes,
         "states": dict(formatter.states),
@@ -81,7 +81,7 @@ def diagram_data(events: Sequence[TraceEvent], formatter: TraceFormatter) -> dic
         "spans": _spans(events, formatter.begins, lane_of, end),
         "messages": messages,
         "leftOut": left_out,
-        "steps": _steps(events, formatter, lane_of, ends),
+        "steps": _steps(events, formatter, lane_of, endpoints),
         "commits": [
             [lane_of[event.member], event.at_ns, event.index]
             for event in events
@@ -106,11 +106,15 @@ def diagram_data(events: Sequence[TraceEvent], formatter: TraceFormatter) -> dic
 def _messages(
     events: Sequence[TraceEvent], formatter: TraceFormatter, lane_of: dict[str, int], end: int
 ) -> tuple[list[list[Any]], list[tuple[TraceEvent, int]], int]:
-    """[from lane, to lane, sent at, arrived at, what, heartbeat, lost]; each send and receipt with the index
-    of its arrow; and how many are left out."""
-    ends: list[tuple[TraceEvent, int]] = []
+    """Returns (arrows, endpoints, number of omitted messages).
+
+    An arrow is [from lane, to lane, sent at, arrived at, label, is routine, fate], where fate is 0 for
+    received, 1 for dropped and 2 for still in flight. An endpoint is a send, receipt or drop event with the
+    index of its arrow.
+    """
+    endpoints: list[tuple[TraceEvent, int]] = []
     sent: dict[int, TraceEvent] = {}
-    drawn: list[list[Any]] = []
+    arrows: list[list[Any]] = []
     fates: dict[int, list[TraceEvent]] = {}
     for event in events:
         if event.kind == "sent":
@@ -124,13 +128,14 @@ def _messages(
             continue
         common = [lane_of[event.member], lane_of[event.other], event.at_ns]
         label = [formatter.frame(event), int(formatter.is_routine(event))]
-        known = [(fate.at_ns, int(fate.kind == "dropped")) for fate in fates.get(number, [])]
-        ends += [
-            (event, len(drawn)),
-            *((fate, len(drawn) + nth) for nth, fate in enumerate(fates.get(number, []))),
-        ]
-        drawn += [[*common, at_ns, *label, fate] for at_ns, fate in known or [(end, 2)]]
-    return drawn, ends, len(sent) - len(kept)
+        message_fates = fates.get(number, [])
+        endpoints.append((event, len(arrows)))
+        for fate in message_fates:
+            endpoints.append((fate, len(arrows)))
+            arrows.append([*common, fate.at_ns, *label, int(fate.kind == "dropped")])
+        if not message_fates:
+            arrows.append([*common, end, *label, 2])
+    return arrows, endpoints, len(sent) - len(kept)
 
 
 def _steps(
@@ -139,39 +144,36 @@ def _steps(
     lane_of: dict[str, int],
     ends: list[tuple[TraceEvent, int]],
 ) -> list[list[Any]]:
-    """[lane, at, Lamport time, vector by lane, kind, words or a message's index], in a causal order."""
-    found: list[tuple[TraceEvent, str | int]] = [*ends]
+    """Returns the members' steps in a causal order.
+
+    A step is [lane, at, Lamport time, vector clock by lane, kind, description or a message's index].
+    """
+    labelled: list[tuple[TraceEvent, str | int]] = [*ends]
     roles: dict[str, str] = {}
     for event in events:
         if event.kind in ("sent", "received") or event.clocks is None:
             continue
-        words = in_words(event, formatter)
-        if event.kind != "role" or roles.get(event.member) != words:
-            found.append((event, words))
+        description = in_words(event, formatter)
+        if event.kind != "role" or roles.get(event.member) != description:
+            labelled.append((event, description))
         if event.kind in ("role", "started"):
-            roles[event.member] = words
-    steps = [
-        [
-            lane_of[at.host],
-            event.at_ns,
-            at.lamport,
-            [at.vector.get(lane, 0) for lane in lane_of],
-            event.kind,
-            what,
-        ]
-        for event, what in found
-        if (at := event.clocks) is not None and at.host in lane_of
-    ]
+            roles[event.member] = description
+    steps: list[list[Any]] = []
+    for event, label in labelled:
+        stamp = event.clocks
+        if stamp is not None and stamp.host in lane_of:
+            vector = [stamp.vector.get(lane, 0) for lane in lane_of]
+            steps.append([lane_of[stamp.host], event.at_ns, stamp.lamport, vector, event.kind, label])
     return sorted(steps, key=lambda step: step[1:3])
 
 
 def _spans(events: Sequence[TraceEvent], begins: str, lane_of: dict[str, int], end: int) -> list[list[Any]]:
-    """[lane, from, to, state, term]: what each machine was, without a gap."""
+    """Returns each machine's states over time, without gaps, as [lane, from, to, state, term]."""
     since: dict[str, tuple[int, str, int]] = {}
     paused: dict[str, str] = {}
     spans: list[list[Any]] = []
 
-    def turn(member: str, at: int, state: str, term: int) -> None:
+    def change_state(member: str, at: int, state: str, term: int) -> None:
         before = since.get(member)
         if before is not None and at > before[0]:
             spans.append([lane_of[member], before[0], at, before[1], before[2]])
@@ -183,72 +185,71 @@ def _spans(events: Sequence[TraceEvent], begins: str, lane_of: dict[str, int], e
             continue
         term = since.get(member, (0, "", 0))[2]
         if event.kind == "started":
-            turn(member, event.at_ns, begins, event.term)
+            change_state(member, event.at_ns, begins, event.term)
         elif event.kind in ("crashed", "stopped"):
-            turn(member, event.at_ns, "down", term)
+            change_state(member, event.at_ns, "down", term)
         elif event.kind == "role":
-            turn(member, event.at_ns, event.text, event.term)
+            change_state(member, event.at_ns, event.text, event.term)
         elif event.kind == "paused":
             paused[member] = since.get(member, (0, begins, 0))[1]
-            turn(member, event.at_ns, "paused", term)
+            change_state(member, event.at_ns, "paused", term)
         elif event.kind == "resumed" and member in paused:
-            turn(member, event.at_ns, paused.pop(member), term)
+            change_state(member, event.at_ns, paused.pop(member), term)
     for member in lane_of:
         if member in since:
-            turn(member, end, "", 0)
+            change_state(member, end, "", 0)
     return spans
 
 
 def _faults(events: Sequence[TraceEvent], formatter: TraceFormatter, end: int) -> list[list[Any]]:
-    """[from, to, words]; an action that has no end is drawn for a moment."""
+    """Returns the faults as [from, to, description]. An action that is never undone has no length."""
     faults: dict[int, list[Any]] = {}
-    troubles: list[list[Any]] = []
+    permanent: list[list[Any]] = []
     for event in events:
         if event.kind == "action":
             faults[event.number] = [event.at_ns, event.at_ns, in_words(event, formatter)]
         elif event.kind == "undone" and event.number in faults:
             faults[event.number][1] = min(event.at_ns, end)
         elif event.kind == "trouble":
-            troubles.append([event.at_ns, end, in_words(event, formatter)])
-    return [*faults.values(), *troubles]
+            permanent.append([event.at_ns, end, in_words(event, formatter)])
+    return [*faults.values(), *permanent]
 
 
 def _in_rows(faults: list[list[Any]], end: int) -> list[list[Any]]:
     """Appends [row, label limit] to each fault, so that neither faults nor labels overlap within a row."""
-    free: list[int] = []
-    last: list[list[Any]] = []
+    free_from: list[int] = []
+    last_in_row: list[list[Any]] = []
     for fault in faults:
-        row = next((row for row, until in enumerate(free) if until <= fault[0]), len(free))
-        if row == len(free):
-            free.append(0)
-            last.append(fault)
+        row = next((row for row, until in enumerate(free_from) if until <= fault[0]), len(free_from))
+        if row == len(free_from):
+            free_from.append(0)
+            last_in_row.append(fault)
         else:
-            last[row][4] = fault[0]
-            last[row] = fault
-        # Some words fit in, however short the fault was.
-        free[row] = max(fault[1], fault[0] + end // 12)
+            last_in_row[row][4] = fault[0]
+            last_in_row[row] = fault
+        # Leave room for a label, however short the fault was.
+        free_from[row] = max(fault[1], fault[0] + end // 12)
         fault += [row, None]
     return faults
 
 
 def _operations(events: Sequence[TraceEvent], end: int) -> list[list[Any]]:
-    """[process, from, to, request, reply]."""
-    asked: dict[int, TraceEvent] = {}
+    """Returns the clients' operations as [process, from, to, request, reply]."""
+    pending: dict[int, TraceEvent] = {}
     operations: list[list[Any]] = []
     for event in events:
         if event.kind == "invoke":
-            asked[event.number] = event
-        elif event.kind == "complete" and event.number in asked:
-            question = asked.pop(event.number)
-            operations.append(
-                [event.number, question.at_ns, event.at_ns, f"{question.member}: {question.text}", event.text]
-            )
-    for process, question in asked.items():
-        operations.append([process, question.at_ns, end, f"{question.member}: {question.text}", "no answer"])
+            pending[event.number] = event
+        elif event.kind == "complete" and event.number in pending:
+            invoke = pending.pop(event.number)
+            request = f"{invoke.member}: {invoke.text}"
+            operations.append([event.number, invoke.at_ns, event.at_ns, request, event.text])
+    for process, invoke in pending.items():
+        operations.append([process, invoke.at_ns, end, f"{invoke.member}: {invoke.text}", "no answer"])
     return operations
 
 
 def _natural(name: str) -> tuple[str, int]:
-    """m2 before m10."""
+    """Returns a sort key that puts m2 before m10."""
     digits = name[len(name.rstrip("0123456789")) :]
     return name[: len(name) - len(digits)], int(digits or 0)

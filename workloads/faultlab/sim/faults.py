@@ -13,7 +13,7 @@ Undo = Callable[[], None]
 
 
 class Faults:
-    """The faults of one run."""
+    """Schedules a plan's actions in a simulation, and injects and undoes them."""
 
     def __init__(self, world: World[Any], plan: Iterable[Action]) -> None:
         self._world = world
@@ -50,20 +50,20 @@ class Faults:
             undo()
 
     def _target(self, action: Action) -> str:
-        """The machine that an action is about, empty if it is about all."""
-        world = self._world
+        """Resolves an action's target to a machine's name. Returns "" if the action applies to all."""
+        simulation = self._world
         if action.target not in ("leader", "follower"):
             return action.target
-        leader = world.leader()
+        leader = simulation.leader()
         if action.target == "leader" and leader is not None:
             return leader.machine.name
-        others = [process.machine.name for process in world.processes() if process is not leader]
+        others = [process.machine.name for process in simulation.processes() if process is not leader]
         if not others:
-            return next(iter(world.machines))
+            return next(iter(simulation.machines))
         return others[action.pick % len(others)]
 
     def stop(self, action: Action, name: str, power: bool) -> Undo | None:
-        """Ends the process on a machine; it is started again when that is taken back."""
+        """Ends the process on a machine, with a power cut if `power`. Undoing the action restarts it."""
         machine = self._world.machines[name]
         if machine.process is None:
             return None
@@ -83,17 +83,17 @@ class Faults:
             self._world.on_ended(name)
 
     def crash(self, action: Action, name: str) -> Undo | None:
-        """The process dies; the kernel keeps what it had written."""
+        """Crashes the process. The kernel keeps what it had written."""
         return self.stop(action, name, power=False)
 
     def power(self, action: Action, name: str) -> Undo | None:
-        """The machine loses its power, now or in the middle of its next write to the disk."""
+        """Cuts the machine's power, now or in the middle of its next disk write."""
         process = self._world.machines[name].process
         if action.detail != "writing" or process is None:
             return self.stop(action, name, power=True)
         undos: list[Undo] = []
 
-        def strike() -> None:
+        def cut_power_now() -> None:
             if not process.ended and action.id in self.active:
                 undo = self.stop(action, name, power=True)
                 undos.extend([] if undo is None else [undo])
@@ -103,11 +103,11 @@ class Faults:
             for undo in undos:
                 undo()
 
-        process.disk.interrupt = strike
+        process.disk.interrupt = cut_power_now
         return restart
 
     def power_all(self, action: Action, _name: str) -> Undo | None:
-        """All machines lose their power at once."""
+        """Cuts the power of all running machines at once."""
         undos = [self.stop(action, process.machine.name, power=True) for process in self._world.processes()]
         self._world.marks.reach("power lost by all")
 
@@ -135,7 +135,10 @@ class Faults:
         return resume
 
     def cut(self, action: Action, name: str) -> Undo | None:
-        """A partition; the pivot's place in it is taken by the target, if there is one."""
+        """Partitions the network.
+
+        The target, if there is one, takes the pivot's position in the partition.
+        """
         if not action.cut:
             return None
         grudge = _exchanged(action.cut, action.pivot, name) if name else action.cut
@@ -155,13 +158,13 @@ class Faults:
         return nothing
 
     def loss(self, action: Action, _name: str) -> Undo | None:
-        """The network loses more than usual."""
+        """Raises the network's loss rate to the action's amount."""
         network = self._world.network
         network.loss = action.amount
         return network.lose_as_usual
 
     def slow(self, action: Action, name: str) -> Undo | None:
-        """All links of one machine are slow."""
+        """Multiplies the delay of all of a machine's links by the action's amount."""
         channels = self._world.network.channels_of(name)
         for channel in channels:
             channel.slowed = action.amount
@@ -173,17 +176,17 @@ class Faults:
         return undo
 
     def drift(self, action: Action, name: str) -> Undo | None:
-        """A clock runs at another speed."""
+        """Sets the rate of a machine's clock to the action's amount."""
         self._world.machines[name].clock.drift(action.amount)
         return nothing
 
     def jump(self, action: Action, name: str) -> Undo | None:
-        """A wall clock is set."""
+        """Moves a machine's wall clock by the action's amount, in ms."""
         self._world.machines[name].clock.jump(int(action.amount * MS))
         return nothing
 
     def slow_disk(self, action: Action, name: str) -> Undo | None:
-        """A disk is slow."""
+        """Multiplies the latency of a machine's disk by the action's amount."""
         machine = self._world.machines[name]
         machine.slowed = action.amount
 
@@ -193,7 +196,7 @@ class Faults:
         return undo
 
     def full(self, _action: Action, name: str) -> Undo | None:
-        """A disk is full."""
+        """Makes a machine's disk writes fail with ENOSPC."""
         files = self._world.machines[name].files
         files.full = True
 
@@ -203,12 +206,12 @@ class Faults:
         return undo
 
     def eio(self, _action: Action, name: str) -> Undo | None:
-        """The next write of a disk fails."""
+        """Makes a machine's next disk write fail with EIO."""
         self._world.machines[name].files.write_fails = 1
         return nothing
 
     def fsync(self, _action: Action, name: str) -> Undo | None:
-        """The next sync of a disk fails, and what it should have kept may be lost."""
+        """Makes a machine's next sync fail, which may lose the data that it should have made durable."""
         self._world.machines[name].files.sync_fails = 1
         return nothing
 
@@ -232,10 +235,13 @@ class Faults:
 
 
 def _exchanged(cut: Cut, one: str, other: str) -> Cut:
-    """The same cut with two machines in each other's place."""
+    """Returns the cut with two machines swapped."""
     swap = {one: other, other: one}
-    return {swap.get(target, target): [swap.get(source, source) for source in cut[target]] for target in cut}
+    swapped: Cut = {}
+    for target, sources in cut.items():
+        swapped[swap.get(target, target)] = [swap.get(source, source) for source in sources]
+    return swapped
 
 
 def nothing() -> None:
-    """There is nothing to undo."""
+    """Does nothing. The undo function of actions that have nothing to undo."""

@@ -1,7 +1,7 @@
 """The event loop in virtual time.
 
-Nothing here waits. Time is an integer count of nanoseconds since the run began and jumps from one event
-to the next; events of the same instant happen in the order in which they were asked for.
+Nothing here waits. Time is an integer count of nanoseconds since the run began, and jumps from one event to
+the next. Events at the same instant run in the order in which they were scheduled.
 """
 
 from collections.abc import Callable
@@ -21,15 +21,17 @@ class Loop:
         self.now = 0
         """Nanoseconds since the beginning."""
         self.steps = 0
-        """Events that have happened."""
+        """The number of events that have run."""
         self.stopped = False
         """When set, `run` returns after the current event."""
         self._agenda: list[tuple[int, int, Callable[..., object], tuple[Any, ...]]] = []
         self._order = 0
 
     def at(self, when_ns: int, action: Callable[..., object], *args: Any) -> None:
-        """Calls `action(*args)` at `when_ns`, or next if that has passed. There is no cancellation: an action
-        must check whether it is still needed."""
+        """Schedules `action(*args)` at `when_ns`, or as the next event if that time has passed.
+
+        There is no cancellation: an action must check whether it is still needed.
+        """
         self._order += 1
         heappush(self._agenda, (when_ns, self._order, action, args))
 
@@ -39,11 +41,11 @@ class Loop:
         heappush(self._agenda, (self.now + delay_ns, self._order, action, args))
 
     def next_ns(self, at_most_ns: int) -> int:
-        """When the next event is due: how long a host in real time may sleep."""
+        """Returns when the next event is due, capped at `at_most_ns`. A real-time host sleeps until then."""
         return min(self._agenda[0][0], at_most_ns) if self._agenda else at_most_ns
 
     def run(self, until_ns: int) -> None:
-        """Lets things happen up to and including `until_ns`, or until one of them sets `stopped`."""
+        """Runs the events up to and including `until_ns`, or until one of them sets `stopped`."""
         agenda = self._agenda
         while agenda and agenda[0][0] <= until_ns:
             when, _, action, args = heappop(agenda)

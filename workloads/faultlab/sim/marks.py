@@ -9,14 +9,16 @@ class Marks:
     """Which marks one run has reached, and how often."""
 
     def __init__(self, recorder: Recorder, known: Mapping[str, str]) -> None:
-        """`known`: every mark that there is, and what it means. The trace records the first time each is
-        reached."""
+        """Creates the counters. `known` maps every registered mark to its meaning.
+
+        The trace records the first time that each mark is reached.
+        """
         self._recorder = recorder
         self._known = known
         self._counts: dict[str, int] = {}
 
     def reach(self, mark: str) -> None:
-        """Counts it; KeyError for one that is not registered."""
+        """Counts a mark as reached. Raises KeyError if it is not registered."""
         if mark not in self._known:
             raise KeyError(f"there is no coverage mark {mark!r}; register it in the system's MARKS")
         count = self._counts.get(mark, 0)

@@ -18,8 +18,8 @@ class SimulationOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """Coverage marks reached, and how often."""
     virtual_s: float
     steps: int
-    """Events of the simulation."""
+    """The number of events that the simulation's loop ran."""
     operations: int
-    """The number that clients have invoked."""
+    """The number of operations that clients invoked."""
     history: tuple[Event, ...] = ()
     """The clients' operations and their results."""

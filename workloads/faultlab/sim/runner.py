@@ -1,4 +1,4 @@
-"""The course of every seed's run: chaos, then the system's own phases, until an invariant is violated."""
+"""The phases of every seed's run: chaos, then the system's own phases, until an invariant is violated."""
 
 import gc
 from collections.abc import Callable, Iterator, Sequence
@@ -21,12 +21,12 @@ def run_phases(
     operations: Callable[[], int],
     history: Sequence[Event] = (),
 ) -> SimulationOutcome:
-    """Runs a world whose faults are already scheduled, and closes it.
+    """Runs a simulation whose faults are already scheduled, closes it, and returns the outcome.
 
     `start` starts members and clients. `after_chaos` are the later phases, such as recovery and a check of
     the history; a violation skips the remaining ones. `history` is the list that the clients fill.
     """
-    world.transport.steps_clocks = world.recorder.has_sink  # Only a trace shows them.
+    world.transport.steps_clocks = world.recorder.has_sink  # Only a trace shows the logical clocks.
     world.recorder.note("phase", text="chaos")
     start()
     world.loop.run(chaos_ns)
@@ -50,7 +50,10 @@ def run_phases(
 
 @contextmanager
 def collect_garbage_afterwards() -> Iterator[None]:
-    """A run leaves many reference cycles. Collecting them once, when it is over, is faster."""
+    """Disables the garbage collector during the block, and collects once afterwards.
+
+    A run leaves many reference cycles, and collecting them once is faster.
+    """
     was_enabled = gc.isenabled()
     gc.disable()
     try:

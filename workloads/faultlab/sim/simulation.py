@@ -14,9 +14,9 @@ class Simulation(NamedTuple):
     """The system's name in `faultlab sim` and `faultlab-node`."""
     run_seed: RunSeed
     case_of: Callable[[int, str | None], Case]
-    """The whole run of a seed, with the guard that is switched off."""
+    """Builds the case for a seed and, optionally, a rule to break."""
     case: type[Case]
     marks: Mapping[str, str]
-    """The situations that many seeds must have been in, and what each means."""
+    """The coverage marks that a campaign of many seeds must reach, and what each means."""
     rules: tuple[str, ...]
-    """The guards that can be switched off."""
+    """The rules that can be broken deliberately."""

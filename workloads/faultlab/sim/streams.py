@@ -1,4 +1,4 @@
-"""One seed, many streams of chance, so that a draw more in one does not change any other.
+"""Derives independent random streams from one seed, so that an extra draw in one changes no other.
 
 Python seeds `random.Random` with the bytes of a string, so the streams are the same in every process,
 whatever PYTHONHASHSEED is.
@@ -8,27 +8,27 @@ from random import Random
 
 
 class Streams:
-    """The generators of one run, by what they are for."""
+    """The random generators of one run, one for each purpose."""
 
     def __init__(self, seed: int) -> None:
         self.seed = seed
         self.options = self.stream("options")
-        """The settings of the run."""
+        """Decides the options of the run."""
         self.network = self.stream("network")
-        """Delays, losses, copies."""
+        """Decides the network's delays, losses and duplicates."""
         self.disk = self.stream("disk")
-        """Latencies, and what a power cut leaves."""
+        """Decides disk latencies, and what survives a power cut."""
         self.clocks = self.stream("clocks")
-        """Clock offsets and rates."""
+        """Decides clock offsets and rates."""
         self.crashes = self.stream("crashes")
-        """How a process ends."""
+        """Decides how a process ends."""
         self.clients = self.stream("clients")
         """Decides the clients' requests, targets and timing."""
         self.transactions = self.stream("transactions")
-        """Which runs have them."""
+        """Decides which runs use transactions."""
         self.membership = self.stream("membership")
         """Decides which members join and leave."""
 
     def stream(self, name: str) -> Random:
-        """A generator of its own for `name`; the same name gives the same numbers again."""
+        """Returns a new generator for `name`. The same name always gives the same numbers."""
         return Random(f"{self.seed}/{name}")

@@ -1,7 +1,7 @@
-"""Partitions for the plan: the topologies of the chaos agents, with the places drawn from the seed.
+"""Partitions for the plan: the chaos agents' topologies, with the members' positions drawn from the seed.
 
 They are the same pure functions that a NetworkPartition's manifest names (`faultlab_chaos.contract`), so a
-cut means the same in every world. What comes out is plain data: who does not hear whom.
+cut means the same in every world. The result is plain data: who does not hear whom.
 """
 
 from collections.abc import Sequence
@@ -11,13 +11,13 @@ import faultlab_chaos.contract.grudges as grudges
 from faultlab_chaos.contract.grudges import Direction, Grudge
 
 Cut = dict[str, list[str]]
-"""Each member to those it does not hear, both sorted."""
+"""Maps each member to the members that it does not hear. Both are sorted."""
 
 
 def draw_cut(rng: Random, names: Sequence[str]) -> tuple[str, Cut]:
-    """A topology's name, and its cut of `names`, of which there are two at least.
+    """Draws a random partition of at least two `names`. Returns (the topology's name, its cut).
 
-    The first name, wherever it ended up, is the one that the topology singles out, where it does that.
+    If the topology singles out a member, that is the first of `names`.
     """
     order = [names[0], *rng.sample(list(names[1:]), len(names) - 1)]
     direction: Direction = rng.choices(("both", "in", "out"), (6, 2, 2))[0]
@@ -29,12 +29,12 @@ def draw_cut(rng: Random, names: Sequence[str]) -> tuple[str, Cut]:
 
 
 def named_cut(rng: Random, kind: str, order: list[str], direction: Direction) -> Cut:
-    """The cut of one topology, which singles out the first name."""
+    """Returns the cut of the topology `kind`, which singles out the first name in `order`."""
     return plain(_grudge(rng, kind, order, direction))
 
 
 def plain(grudge: Grudge) -> Cut:
-    """A grudge as sorted lists."""
+    """Converts a grudge to a cut, with sorted lists."""
     return {target: sorted(grudge[target]) for target in sorted(grudge)}
 
 

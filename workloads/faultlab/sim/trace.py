@@ -1,7 +1,7 @@
 """Records a run as typed events, for the text trace, the diagram and the run's hash.
 
-Every event goes into the hash, so two runs with the same hash did the same things at the same times. An
-event is made as an object only for a sink that asks: most runs want the hash alone.
+Every event goes into the hash, so two runs with the same hash did the same things at the same times. An event
+object is created only if there is a sink, since most runs need only the hash.
 """
 
 import hashlib
@@ -44,7 +44,7 @@ EventKind = Literal[
 
 
 class TraceEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One thing that happened.
+    """One event of a run. The meaning of the fields depends on the kind:
 
     | kind | member | other | number | term | index | text | data |
     |---|---|---|---|---|---|---|---|
@@ -56,10 +56,10 @@ class TraceEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     | commit | machine | | | | commit index | | |
     | configuration | machine | | | | its index | who is in it | |
     | snapshot, installed | machine | | | | last index in it | | |
-    | action, undone | target, if one | | its id | | | in words | |
+    | action, undone | target, if one | | its id | | | description | |
     | trouble | machine | | | | | what stays wrong with it to the end | |
     | disk | machine | | | | | the failure | |
-    | invoke, complete | member asked | | client's process | | | in words | |
+    | invoke, complete | member asked | | client's process | | | description | |
     | phase | | | | | | `chaos` or `recovery` | |
     | mark | machine | | | | | the mark's name | |
     | told | machine | | | | | what the member says of itself | |
@@ -76,7 +76,10 @@ class TraceEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     text: str = ""
     data: bytes = b""
     clocks: Stamp | None = None
-    """Of the member that took this step; None for what no member did, such as a fault. Not in the hash."""
+    """The logical clocks of the member that took this step. Not in the hash.
+
+    None for an event that no member caused, such as a fault.
+    """
 
 
 Trace = Callable[[TraceEvent], None]
@@ -93,7 +96,7 @@ _STEPS: frozenset[EventKind] = frozenset(
 
 
 class Recorder:
-    """Takes events in: into the hash, and to the sink if there is one."""
+    """Adds events to the run's hash, and passes them to the sink if there is one."""
 
     __slots__ = ("_hash", "_loop", "_numbers", "_parts", "_sink", "clocks")
 
@@ -101,7 +104,7 @@ class Recorder:
         self._loop = loop
         self._sink = sink
         self.clocks: Mapping[str, LogicalClocks] = {}
-        """By machine."""
+        """The logical clocks of each machine, by name."""
         self._hash = hashlib.blake2b(digest_size=16)
         self._parts: list[str] = []
         self._numbers = bytearray()
@@ -113,7 +116,7 @@ class Recorder:
         return self._sink is not None
 
     def note(self, kind: EventKind, member: str = "", other: str = "", **fields: Any) -> None:
-        """An event of now; `fields` as in TraceEvent."""
+        """Records an event at the current time. `fields` are those of TraceEvent."""
         parts = self._parts
         parts.append(f"{self._loop.now} {kind} {member} {other} {fields}")
         if len(parts) >= _FLUSH_AT:
@@ -137,7 +140,7 @@ class Recorder:
         data: bytes,
         clocks: LogicalClocks | None = None,
     ) -> None:
-        """A frame's event, the commonest by far. `clocks` have just stepped for it."""
+        """Records a frame's event, the most common by far. `clocks` have just been advanced for it."""
         self._numbers += _pack_frame(self._loop.now, _FRAME_CODES[kind], number, len(data))
         if self._sink is not None:
             self._sink(
@@ -154,7 +157,7 @@ class Recorder:
             )
 
     def digest(self) -> str:
-        """The hash of everything so far, in hex."""
+        """Returns the hash of all events so far, in hex."""
         self._flush()
         return self._hash.hexdigest()
 

@@ -16,7 +16,7 @@ class TraceFormatter(NamedTuple):
     frame: Callable[[TraceEvent], str]
     """Describes a `sent` frame."""
     is_routine: Callable[[TraceEvent], bool]
-    """Whether it says nothing new, as heartbeats: a text is shorter without it."""
+    """Returns whether a frame carries nothing new, like a heartbeat. Text traces omit such frames."""
     states: Mapping[str, str]
     """The roles that a member may have, each with the name of its colour in web/src/diagram/diagram.css."""
     begins: str = ""
@@ -24,47 +24,47 @@ class TraceFormatter(NamedTuple):
 
 
 def seconds(at_ns: int) -> str:
-    """A moment of the run: `1.234567`."""
+    """Formats a time of the run in seconds: `1.234567`."""
     return f"{at_ns / 1e9:.6f}"
 
 
 def in_words(event: TraceEvent, formatter: TraceFormatter) -> str:
-    """An event without its time: `m2 becomes leader of term 5`."""
-    who = event.member
+    """Describes an event without its time: `m2 is leader in term 5`."""
+    member = event.member
     match event.kind:
         case "sent":
-            return f"{who} --> {event.other}  #{event.number} {formatter.frame(event)}"
+            return f"{member} --> {event.other}  #{event.number} {formatter.frame(event)}"
         case "received":
-            return f"{who} ->> {event.other}  #{event.number} arrives"
+            return f"{member} ->> {event.other}  #{event.number} arrives"
         case "dropped":
-            return f"{who} -x  {event.other}  #{event.number} is lost"
+            return f"{member} -x  {event.other}  #{event.number} is lost"
         case "started":
-            begins = f", {event.text}" if event.text else f", term {event.term}, log to {event.index}"
-            return f"{who} starts as {event.other}, life {event.number}{begins}"
+            details = f", {event.text}" if event.text else f", term {event.term}, log to {event.index}"
+            return f"{member} starts as {event.other}, life {event.number}{details}"
         case "stopped" | "crashed":
-            return f"{who} {event.kind}{f': {event.text}' if event.text else ''}"
+            return f"{member} {event.kind}{f': {event.text}' if event.text else ''}"
         case "paused" | "resumed":
-            return f"{who} is paused" if event.kind == "paused" else f"{who} goes on"
+            return f"{member} is paused" if event.kind == "paused" else f"{member} goes on"
         case "role":
             follows = f", follows {event.other}" if event.other and event.text != "leader" else ""
-            return f"{who} is {event.text} in term {event.term}{follows}"
+            return f"{member} is {event.text} in term {event.term}{follows}"
         case "commit":
-            return f"{who} knows entries up to {event.index} as committed"
+            return f"{member} knows entries up to {event.index} as committed"
         case "configuration":
-            return f"{who} uses configuration {event.index}: {event.text}"
+            return f"{member} uses configuration {event.index}: {event.text}"
         case "snapshot":
-            return f"{who} has a snapshot up to {event.index}"
+            return f"{member} has a snapshot up to {event.index}"
         case "installed":
-            return f"{who} has installed a snapshot up to {event.index}"
+            return f"{member} has installed a snapshot up to {event.index}"
         case "action" | "undone" | "mark":
             label = _LABELS[event.kind]
-            return f"{label} {event.text} ({who})" if who else f"{label} {event.text}"
+            return f"{label} {event.text} ({member})" if member else f"{label} {event.text}"
         case "trouble":
-            return f"FAULT to the end: {event.text} ({who})"
+            return f"FAULT to the end: {event.text} ({member})"
         case "disk":
-            return f"{who}'s disk: {event.text}"
+            return f"{member}'s disk: {event.text}"
         case "invoke":
-            return f"client {event.number} asks {who}: {event.text}"
+            return f"client {event.number} asks {member}: {event.text}"
         case "complete":
             return f"client {event.number} hears: {event.text}"
         case "phase":
@@ -76,7 +76,7 @@ def in_words(event: TraceEvent, formatter: TraceFormatter) -> str:
 
 
 def lines(events: Iterable[TraceEvent], formatter: TraceFormatter, *, routine: bool = False) -> Iterator[str]:
-    """One line an event, with its time in seconds; routine messages are left out unless asked for."""
+    """Yields one line per event, with its time in seconds. Routine messages are omitted unless `routine`."""
     left_out: set[int] = set()
     for event in events:
         if event.kind == "sent" and not routine and formatter.is_routine(event):

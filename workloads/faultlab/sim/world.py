@@ -1,7 +1,7 @@
-"""Machines, their network and the processes on them, in virtual time: a system before anything goes wrong.
+"""Machines, their network and their processes, in virtual time: a system before anything goes wrong.
 
-Nothing happens by itself here but what members do. A system's own world says what a process on a machine is
-(`start`) and which invariants hold; faults come from faults.py.
+Only the members act here. Each system's subclass defines the process on a machine (`start`) and checks its
+invariants. Faults come from faults.py.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -19,7 +19,7 @@ from .trace import Recorder, Trace
 
 
 class World(Generic[NodeT]):
-    """The base class of every system's simulated world."""
+    """The base class of every system's simulation."""
 
     def __init__(
         self,
@@ -34,9 +34,12 @@ class World(Generic[NodeT]):
         drift: float,
         disk_ns: int,
     ) -> None:
-        """`names`: of the machines. `tick_ns`: on a member's own clock; after a pause it catches up with
-        `most_ticks` at most. `drift`: clocks run faster or slower by up to this share. `disk_ns`: the mean of
-        one job."""
+        """Creates a machine for each of `names`, without processes.
+
+        `tick_ns` is measured on a member's own clock; after a pause, a member catches up by at most
+        `max_ticks`. Clocks run faster or slower by up to the share `drift`. `disk_ns` is the mean duration of
+        a disk job.
+        """
         self.loop = Loop()
         self.streams = streams
         self.recorder = Recorder(self.loop, trace)
@@ -51,24 +54,24 @@ class World(Generic[NodeT]):
         self.recorder.clocks = {name: machine.logical_clocks for name, machine in self.machines.items()}
         self._lives: list[Process[NodeT]] = []
         self.on_ended: Callable[[str], object] = _nobody_cares
-        """Called with the machine when a process has ended by itself."""
+        """Called with the machine's name when a process has ended by itself."""
 
     # Implemented by each system.
 
     def start(self, name: str) -> bool:
-        """A process on that machine, unless there is one; whether one runs then."""
+        """Starts a process on the machine unless it has one. Returns whether one is running afterwards."""
         raise NotImplementedError
 
     def leader(self) -> Process[NodeT] | None:
-        """The process that leads, of those that think that they lead the latest one."""
+        """Returns the leader: the latest of the processes that believe they lead, or None."""
         raise NotImplementedError
 
     def violated(self, member: str, what: str) -> None:
-        """An invariant was broken; the run ends."""
+        """Records that an invariant was violated, and ends the run."""
         raise NotImplementedError
 
     def ended(self, name: str) -> None:
-        """The process on that machine has ended."""
+        """Called after the process on a machine has ended."""
 
     def machine_of(self, member_id: str) -> Machine[NodeT]:
         """Returns the machine that a member runs on."""
@@ -84,20 +87,20 @@ class World(Generic[NodeT]):
     # Processes.
 
     def begin(self, process: Process[NodeT]) -> None:
-        """A process runs from now on."""
+        """Registers a new process as the one running on its machine."""
         process.machine.process = process
         process.watch.events.stamp_with(process.machine.logical_clocks.stamp)
         self._lives.append(process)
 
     def begin_ticks(self, process: Process[NodeT]) -> None:
-        """Its time begins."""
+        """Schedules a process's first tick, at a random offset."""
         tick_ns = process.machine.clock.world_ns(self._tick_ns)
         self.loop.after(
             int(tick_ns * self.streams.clocks.random()), self._tick, process, self.loop.now + tick_ns
         )
 
     def end(self, name: str, *, power: bool, why: str) -> None:
-        """The process on that machine is gone, with the power if so."""
+        """Ends the process on a machine, with a power cut if `power`. `reason` goes into the trace."""
         machine = self.machines[name]
         process = machine.process
         machine.end(power)
@@ -114,15 +117,15 @@ class World(Generic[NodeT]):
                     self.loop.after(delay_ns, self._connection_lost, other.process, process)
 
     def processes(self) -> list[Process[NodeT]]:
-        """All that run, by machine."""
+        """Returns the running processes, in the order of their machines."""
         return [machine.process for machine in self.machines.values() if machine.process is not None]
 
     def latest_process(self, name: str) -> Process[NodeT] | None:
-        """The process that runs on that machine, or else the last that did."""
+        """Returns the process that runs on a machine, or else the last one that did."""
         return next((process for process in reversed(self._lives) if process.machine.name == name), None)
 
     def forget_earlier_lives(self) -> None:
-        """Keeps only the latest process of each machine, so that a world with many restarts stays small."""
+        """Keeps only each machine's latest process, so that a simulation with many restarts stays small."""
         latest = {process.machine.name: process for process in self._lives}
         for process in self._lives:
             if process is not latest[process.machine.name]:
@@ -131,8 +134,11 @@ class World(Generic[NodeT]):
         self._lives = [process for process in self._lives if process is latest[process.machine.name]]
 
     def close(self) -> None:
-        """Nothing happens here any more. Waiting proposals hold what waits for them, out of the garbage
-        collector's sight, and would keep the whole world in memory."""
+        """Stops all nodes at the end of the run.
+
+        Pending proposals hold references that the garbage collector cannot see, and would keep the whole
+        simulation in memory.
+        """
         for process in self._lives:
             process.node.stop()
 
@@ -163,7 +169,7 @@ class World(Generic[NodeT]):
             process.enter(process.connection_lost, gone.id)
 
     def _tick(self, process: Process[NodeT], due_ns: int) -> None:
-        """One tick, or after a pause as many as a process would catch up with (runtime/ticker.py)."""
+        """Delivers one tick, or after a pause as many as a process would catch up on (runtime/ticker.py)."""
         if process.ended:
             return
         machine = process.machine
@@ -188,4 +194,4 @@ class World(Generic[NodeT]):
 
 
 def _nobody_cares(*_: str) -> None:
-    """The default until a supervisor is attached."""
+    """Does nothing. The default of `on_ended` until a supervisor is attached."""

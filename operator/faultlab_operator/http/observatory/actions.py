@@ -1,7 +1,7 @@
-"""The actions of the lab's page: each creates the resource that kubectl would, and shows it.
+"""The actions of the web UI. Each creates the same resource as kubectl would, and shows it.
 
-Only with the token: a header that no other site's page can make a browser send, whose value none of them
-knows. `http.guard` refuses their requests by Origin besides.
+They need the token, in a header that no other site's page can make a browser send, and whose value no such
+page knows. `http.guard` also refuses their requests by Origin.
 """
 
 import asyncio
@@ -50,36 +50,47 @@ T = TypeVar("T")
 
 
 class Actions:
-    """Lists and performs actions. `key`: the agents', from which the token is made; empty until it is
-    known."""
+    """Lists and performs the web UI's actions.
+
+    `key` returns the agents' key, from which the token is derived, or "" until it is known.
+    """
 
     def __init__(self, services: Services, key: Callable[[], str]) -> None:
         self._services = services
         self.require_token = Tokens(key, services.settings.namespace).require_token
-        self._gestures = {gesture.name: (kind, gesture) for kind, gesture in _gestures()}
+        self._gestures = {ui_action.name: (kind, ui_action) for kind, ui_action in _gestures()}
 
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v1/lab/deeds", self.offered), web.post("/v1/lab/deeds", self.do)]
 
     async def offered(self, _request: web.Request) -> web.Response:
-        known = [Action(each.name, each.title, each.on) for _, each in self._gestures.values()]
-        about = await asyncio.to_thread(self._about)
-        runs = [msgspec.structs.replace(RUN, choices=tuple(about), about=about)] if about else []
-        return _json(ActionList((*runs, *known, READ, WRITE, HEAL)))
+        fault_actions = [
+            Action(ui_action.name, ui_action.title, ui_action.on) for _, ui_action in self._gestures.values()
+        ]
+        descriptions = await asyncio.to_thread(self._about)
+        runs = (
+            [msgspec.structs.replace(RUN, choices=tuple(descriptions), about=descriptions)]
+            if descriptions
+            else []
+        )
+        return _json(ActionList((*runs, *fault_actions, READ, WRITE, HEAL)))
 
     async def do(self, request: web.Request) -> web.Response:
         self.require_token(request)
         if (request.content_length or 0) > LONGEST_ORDER:
             raise web.HTTPRequestEntityTooLarge(LONGEST_ORDER, request.content_length or 0)
         try:
-            order = msgspec.json.decode(await request.read(), type=Order)
+            action_request = msgspec.json.decode(await request.read(), type=Order)
         except msgspec.DecodeError as error:
             raise web.HTTPBadRequest(text=f"that is no order: {error}\n") from error
-        done = await _written(lambda: self._carry_out(order))
-        return _json(done, status=200 if order.preview else 201)
+        done = await _written(lambda: self._carry_out(action_request))
+        return _json(done, status=200 if action_request.preview else 201)
 
     async def start_scenario(self, manifest: Manifest) -> str:
-        """Puts a namespace into the manifest, creates it, and returns its uid. Raises HTTPException."""
+        """Creates a Scenario, in a default namespace if it names none.
+
+        Returns its uid; raises HTTPException.
+        """
         manifest["metadata"].setdefault("namespace", self._namespace(None))
         return await _written(lambda: self._create_scenario(manifest))
 
@@ -101,15 +112,18 @@ class Actions:
         return Done(_yaml(manifest), (id_of(key_of(manifest)),))
 
     def _fault(self, order: Order) -> Manifest:
-        """Raises HTTPUnprocessableEntity if the target is missing."""
-        kind, gesture = self._gestures[order.deed]
+        """Builds the manifest of a fault action.
+
+        Raises HTTPUnprocessableEntity for a bad target or duration.
+        """
+        kind, ui_action = self._gestures[order.deed]
         key, obj = self._system(order)
-        named = (order.member,) if gesture.on == "member" else (order.source, order.target)
+        target_names = (order.member,) if ui_action.on == "member" else (order.source, order.target)
         members = all_members.views(self._services, key, obj)
-        if not all(name in members for name in named) or len(set(named)) < len(named):
-            wanted = "member" if gesture.on == "member" else "source and target, two"
+        if not all(name in members for name in target_names) or len(set(target_names)) < len(target_names):
+            required = "member" if ui_action.on == "member" else "source and target, two"
             raise web.HTTPUnprocessableEntity(
-                text=f"{order.deed} needs {wanted} of {', '.join(members) or 'members that are there'}\n"
+                text=f"{order.deed} needs {required} of {', '.join(members) or 'members that are there'}\n"
             )
         if not 1 <= order.seconds <= MOST_SECONDS:
             raise web.HTTPUnprocessableEntity(text=f"seconds must be from 1 to {MOST_SECONDS}\n")
@@ -117,18 +131,21 @@ class Actions:
             "apiVersion": API_VERSION,
             "kind": kind,
             "metadata": {
-                "name": f"page-{gesture.name.lower()}-{secrets.token_hex(3)}",
+                "name": f"page-{ui_action.name.lower()}-{secrets.token_hex(3)}",
                 "namespace": key.namespace,
             },
             "spec": {
                 "selector": {"system": {"kind": key.kind, "name": key.name}},
-                **gesture.spec(*(name or "" for name in named)),
+                **ui_action.spec(*(name or "" for name in target_names)),
                 "duration": f"{order.seconds}s",
             },
         }
 
     def _system(self, order: Order) -> tuple[Key, Object]:
-        """Raises HTTPUnprocessableEntity where there is none."""
+        """Returns the (key, object) of the request's system.
+
+        Raises HTTPUnprocessableEntity if there is none.
+        """
         key = Key(*parts) if len(parts := (order.system or "").split("/")) == 3 else None
         obj = self._services.cache.get(*key) if key is not None and key.kind in SYSTEMS else None
         if key is None or obj is None:
@@ -138,10 +155,13 @@ class Actions:
         return key, obj
 
     async def _key_action(self, order: Order) -> Done:
-        """Asks a member as a client would; a store that wants a login says so."""
+        """Reads or writes a key at a member, as a client would.
+
+        A store that needs a login replies with an error.
+        """
         system, obj = self._system(order)
-        speaks = speaks_of(obj)
-        if speaks is None:
+        protocol = speaks_of(obj)
+        if protocol is None:
             raise web.HTTPUnprocessableEntity(text=f"{system.name} keeps no keys that can be read here\n")
         kind = SYSTEMS[system.kind]
         resource = kind.resource.parse(obj)
@@ -163,24 +183,26 @@ class Actions:
             )
         pod = self._services.cache.get("Pod", system.namespace, endpoint.name) or {}
         host = (pod.get("status") or {}).get("podIP") or endpoint.host
-        where = Where(system.namespace, system.name, endpoint.name, host, endpoint.client_port)
+        member = Where(system.namespace, system.name, endpoint.name, host, endpoint.client_port)
         request = Request(order.key, order.value if order.deed == WRITE.name else None)
-        command = typed(speaks, where, request)
+        command = typed(protocol, member, request)
         if order.preview:
             return Done("", command=command)
-        answer = await answer_of(self._services.http, speaks, where, request)
-        return Done("", command=command, answer=answer)
+        reply = await answer_of(self._services.http, protocol, member, request)
+        return Done("", command=command, answer=reply)
 
     async def _heal(self, order: Order) -> Done:
-        """Ends the faults that the order covers early, by their annotation."""
-        active = [
-            key
-            for kind in FAULTS
-            for obj in self._services.cache.list(kind)
-            if ((fault := parsed(obj)) is None or not is_finished(fault) or awaits_round(fault))
-            and order.namespace in (None, (key := key_of(obj)).namespace)
-            and (order.faults is None or id_of(key) in order.faults)
-        ]
+        """Ends the active faults that the request selects early, by setting their annotation."""
+        active: list[Key] = []
+        for kind in FAULTS:
+            for obj in self._services.cache.list(kind):
+                fault = parsed(obj)
+                if fault is not None and is_finished(fault) and not awaits_round(fault):
+                    continue
+                key = key_of(obj)
+                is_in_namespace = order.namespace in (None, key.namespace)
+                if is_in_namespace and (order.faults is None or id_of(key) in order.faults):
+                    active.append(key)
         if not order.preview:
             healing = {"metadata": {"annotations": {HEAL_NOW: "now"}}}
             for key in active:
@@ -210,12 +232,14 @@ class Actions:
 
     async def _create_scenario(self, manifest: Manifest) -> str:
         await self._make_room(key_of(manifest))
-        made = await self._services.kube.create(manifest)
-        return str(made["metadata"]["uid"])
+        created = await self._services.kube.create(manifest)
+        return str(created["metadata"]["uid"])
 
     async def _make_room(self, key: Key) -> None:
-        """Removes a finished run of this name, as `faultlab run` does. Raises HTTPConflict for one that is
-        under way."""
+        """Deletes a finished Scenario of this name, like `faultlab run`.
+
+        Raises HTTPConflict if it is running.
+        """
         obj = self._services.cache.get(*key)
         if obj is None:
             return
@@ -224,7 +248,7 @@ class Actions:
         await self._services.kube.delete(*key)
 
     def _about(self) -> dict[str, str]:
-        """The library with each file's first sentence, which is a comment."""
+        """Returns the first sentence of each library scenario's leading comment, by name."""
         folder = self._services.settings.scenarios_dir
         return {name: _first_sentence(folder / f"{name}.yaml") for name in self._library()} if folder else {}
 
@@ -237,8 +261,8 @@ class Actions:
         served = self._services.settings.watch_namespaces
         allowed = [
             name
-            for each in self._services.cache.list("Namespace", labels={CHAOS: "enabled"})
-            if (name := each["metadata"]["name"]) in served or not served
+            for namespace in self._services.cache.list("Namespace", labels={CHAOS: "enabled"})
+            if (name := namespace["metadata"]["name"]) in served or not served
         ]
         if not allowed:
             raise web.HTTPUnprocessableEntity(
@@ -252,7 +276,7 @@ class Actions:
 
 
 async def _written(write: Callable[[], Awaitable[T]]) -> T:
-    """Raises HTTPException for what the API server refuses."""
+    """Runs a write, and turns the API server's errors into HTTP errors."""
     try:
         return await _once_it_leads(write)
     except Conflict as error:
@@ -264,8 +288,11 @@ async def _written(write: Callable[[], Awaitable[T]]) -> T:
 
 
 async def _once_it_leads(write: Callable[[], Awaitable[T]]) -> T:
-    """On a busy machine the operator may lose its lock and have it again within a second or two. What it
-    was to write meanwhile was not sent. Raises LeadershipLost after WAITS_S."""
+    """Runs a write, retrying while the operator is not the leader. Raises LeadershipLost after 5 s.
+
+    On a busy machine the operator may lose its lock and regain it within a second or two. A write that it
+    attempted meanwhile was not sent.
+    """
     deadline_s = time.monotonic() + WAITS_S
     while True:
         try:
@@ -283,7 +310,11 @@ def _first_sentence(file: Path) -> str:
 
 
 def _gestures() -> list[tuple[str, UiAction]]:
-    return [(kind, gesture) for kind, fault in FAULTS.items() for gesture in fault.gestures]
+    """Returns the (fault kind, action) of every action that a fault kind offers in the web UI."""
+    ui_actions: list[tuple[str, UiAction]] = []
+    for kind, fault in FAULTS.items():
+        ui_actions += [(kind, ui_action) for ui_action in fault.gestures]
+    return ui_actions
 
 
 def _yaml(manifest: Mapping[str, Any]) -> str:

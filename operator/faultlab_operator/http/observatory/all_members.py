@@ -10,20 +10,23 @@ from faultlab_operator.systems import SYSTEMS
 
 
 def views(services: Services, key: Key, manifest: Mapping[str, Any]) -> Mapping[str, MemberView]:
-    """Returns the members by name, in display order. One without a status is reachable if its pod is
-    ready."""
-    known = services.members.statuses(key)
+    """Returns a system's members by name, in display order.
+
+    A member that reports no status counts as reachable if its pod is ready.
+    """
+    reported = services.members.statuses(key)
     names = SYSTEMS[key.kind].topology.members(manifest)
-    if known.keys() >= set(names):
-        return known
+    if reported.keys() >= set(names):
+        return reported
     return {
-        name: known.get(name) or MemberView(name, _is_ready(services, key.namespace, name))
-        for name in dict.fromkeys([*names, *known])
+        name: reported.get(name) or MemberView(name, _is_ready(services, key.namespace, name))
+        for name in dict.fromkeys([*names, *reported])
     }
 
 
 def _is_ready(services: Services, namespace: str, pod: str) -> bool:
     status = (services.cache.get("Pod", namespace, pod) or {}).get("status") or {}
     return any(
-        each["type"] == "Ready" and each["status"] == "True" for each in status.get("conditions") or ()
+        condition["type"] == "Ready" and condition["status"] == "True"
+        for condition in status.get("conditions") or ()
     )

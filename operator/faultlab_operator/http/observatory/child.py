@@ -1,4 +1,4 @@
-"""Work that would hold up the operator's loop is done by a child process."""
+"""Runs work in a child process, so that it does not block the operator's event loop."""
 
 import asyncio
 import sys
@@ -8,11 +8,11 @@ TIMEOUT_S: Final = 60.0
 
 
 class ChildFailed(Exception):
-    """The message is the last line that the child wrote to its error output."""
+    """The child process failed. The message is the last line of its stderr."""
 
 
 async def output_of(module: str, *arguments: str) -> bytes:
-    """Runs `python -m MODULE`. Raises ChildFailed, or TimeoutError after TIMEOUT_S."""
+    """Runs `python -m MODULE` and returns its stdout. Raises ChildFailed, or TimeoutError after TIMEOUT_S."""
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
@@ -24,7 +24,7 @@ async def output_of(module: str, *arguments: str) -> bytes:
     )
     try:
         async with asyncio.timeout(TIMEOUT_S):
-            found, stderr = await process.communicate()
+            stdout, stderr = await process.communicate()
     finally:
         if process.returncode is None:
             process.kill()
@@ -32,4 +32,4 @@ async def output_of(module: str, *arguments: str) -> bytes:
     if process.returncode != 0:
         last = stderr.decode(errors="replace").strip().splitlines()[-1:]
         raise ChildFailed(" ".join(last)[:500])
-    return found
+    return stdout

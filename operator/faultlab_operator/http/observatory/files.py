@@ -1,7 +1,7 @@
-"""The observatory's page: the files that its build leaves in `page/`, and nothing else.
+"""Serves the web UI: the files that its build leaves in `page/`, and nothing else.
 
-They load nothing from other hosts, which the Content-Security-Policy enforces. Until there are any, `/` is
-the list of runs, which stays at `/runs`.
+They load nothing from other hosts, which the Content-Security-Policy enforces. If the UI is not built, `/` is
+the list of runs, which is always available at `/runs`.
 """
 
 import mimetypes

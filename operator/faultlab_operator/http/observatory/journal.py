@@ -1,8 +1,8 @@
-"""Keeps the last hour's changes, encoded once for all viewers, and the lab's state at any time in it.
+"""Keeps the last hour's changes, encoded once for all viewers, and the lab's state at any time in that hour.
 
-Whatever has a type and an id is state: the last of each counts. What is older than the hour, or beyond the
-bytes that may be kept, stays only as the state that it has led to. So a reader can begin anywhere in the
-hour, with the state of then and all changes since.
+A change that has a type and an id is state, and the latest for each id counts. Changes beyond the hour or the
+size limit are kept only as the state that they produced. So a reader can begin anywhere in the hour, with the
+state at that time and all changes since.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ KEPT_MS: Final = 3600 * 1000
 MOST_BYTES: Final = 64 * 1024**2
 """The size limit of all retained changes."""
 AT_ONCE_BYTES: Final = 256 * 1024
-"""The size of one read; whatever a connection does not take waits in memory."""
+"""The size of one read. Whatever a connection does not accept waits in memory."""
 _FIELDS: Final = {
     "system": "systems",
     "load": "loads",
@@ -42,12 +42,15 @@ class _Entry(NamedTuple):
 
     @property
     def data(self) -> bytes:
-        """The change alone. Keeping it beside the frame would double the journal's memory."""
+        """The change's JSON, cut from the frame. Storing it separately would double the journal's memory."""
         return self.frame.partition(b"\ndata: ")[2].removesuffix(b"\n\n")
 
 
 class Journal:
-    """Lives on one loop. `life` tells this journal's ids from those of another process."""
+    """A bounded log of changes, for use on one event loop.
+
+    `instance_id` distinguishes this journal's event ids from those of another process.
+    """
 
     def __init__(
         self, life: str, world: str, page: str = "", *, kept_ms: int = KEPT_MS, most_bytes: int = MOST_BYTES
@@ -87,7 +90,7 @@ class Journal:
         self._news.set()
 
     def lab(self, now_ms: int, back_ms: int = 0) -> tuple[bytes, int]:
-        """The state as it was `back_ms` ago as a `Lab`, and the number of the first entry after it."""
+        """Returns (the state `back_ms` ago as an encoded `Lab`, the number of the next entry)."""
         if not back_ms:
             return self._lab(self._state, now_ms), self.end
         state, first = dict(self._before), self.end - len(self._entries)
@@ -100,39 +103,41 @@ class Journal:
         return self._lab(state, then_ms), first
 
     def lab_event(self, now_ms: int, back_ms: int = 0) -> tuple[bytes, int]:
-        """The same as a server-sent event, whose id is that of the entry before the first."""
+        """Returns the same as `encode_lab`, but as a server-sent event with the id of the preceding entry."""
         data, first = self.lab(now_ms, back_ms)
         return b"id: %s-%d\ndata: %s\n\n" % (self._life.encode(), first - 1, data), first
 
     def after(self, event_id: str) -> int | None:
-        """The number of the entry that follows the event of this id; None where that is not kept."""
-        life, _, number = event_id.rpartition("-")
-        if life != self._life or not number.isdecimal() or len(number) > 15:
+        """Returns the number of the entry after the event with this id, or None if it is not retained."""
+        instance_id, _, number = event_id.rpartition("-")
+        if instance_id != self._life or not number.isdecimal() or len(number) > 15:
             return None
         following = int(number) + 1
         return following if self.end - len(self._entries) <= following <= self.end else None
 
     def read(self, first: int) -> tuple[bytes, int] | None:
-        """Events from this number on, and the number to go on with; None where they are not kept any more.
-        Empty where there is nothing yet."""
+        """Returns (the encoded events from entry `first` on, the number to continue with).
+
+        The events are empty if there are none yet. Returns None if that entry is no longer retained.
+        """
         if self._shared is not None and self._shared[0] == first:
             return self._shared[1]
         kept_from = self.end - len(self._entries)
         if first < kept_from:
             return None
-        found: list[bytes] = []
+        frames: list[bytes] = []
         size = 0
         for number in range(first, self.end):
-            found.append(self._entries[number - kept_from].frame)
-            size += len(found[-1])
+            frames.append(self._entries[number - kept_from].frame)
+            size += len(frames[-1])
             if size > AT_ONCE_BYTES:
                 break
-        answer = b"".join(found), first + len(found)
-        self._shared = first, answer
-        return answer
+        result = b"".join(frames), first + len(frames)
+        self._shared = first, result
+        return result
 
     def age_ms(self, number: int, now_ms: int) -> int:
-        """How long the entry of this number has been there; 0 for one that is to come."""
+        """Returns the age of the entry with this number, or 0 if the journal does not have it."""
         behind = self.end - number
         return now_ms - self._entries[-behind].added_ms if 0 < behind <= len(self._entries) else 0
 
@@ -143,16 +148,16 @@ class Journal:
             await self._news.wait()
 
     def close(self) -> None:
-        """Ends all waiting."""
+        """Closes the journal, and wakes all waiters."""
         self.closed = True
         self._news.set()
 
     def _lab(self, state: dict[_Key, bytes], at_ms: int) -> bytes:
         parts = [b'{"type":"lab","atMs":%d,%s' % (at_ms, self._place)]
         for kind, field in _FIELDS.items():
-            found = [data for (type_, _), data in state.items() if type_ == kind]
-            if found:
-                parts.append(b'"%s":[%s]' % (field.encode(), b",".join(found)))
+            documents = [data for (type_, _), data in state.items() if type_ == kind]
+            if documents:
+                parts.append(b'"%s":[%s]' % (field.encode(), b",".join(documents)))
         return b",".join(parts) + b"}"
 
 

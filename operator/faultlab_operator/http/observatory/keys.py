@@ -16,13 +16,13 @@ from faultlab.contract.addresses import url_host
 from faultlab.contract.observatory import Answer
 
 TIMEOUT_S: Final = 5.0
-"""A member that is cut off mostly says so itself, earlier than this."""
+"""The request timeout. A member that is cut off usually reports that itself, sooner than this."""
 LONGEST_ANSWER: Final = 64 * 1024
 """The size limit in bytes; a longer reply is rejected."""
 
 
 class Unanswered(Exception):
-    """Nothing that can be shown came back; a write may have happened."""
+    """No usable reply arrived. A write may still have happened."""
 
 
 class Where(NamedTuple):
@@ -51,7 +51,7 @@ class KeyClient(NamedTuple):
     """Sends requests in one protocol."""
 
     ask: Callable[[aiohttp.ClientSession, Where, Request], Awaitable[Answer]]
-    """Raises OSError, Unanswered, aiohttp.ClientError."""
+    """Sends a request and returns the reply. Raises OSError, NoReply or aiohttp.ClientError."""
     command: Callable[[Where, Request], tuple[str, ...]]
     """Builds the equivalent shell command."""
 
@@ -59,27 +59,27 @@ class KeyClient(NamedTuple):
 async def answer_of(http: aiohttp.ClientSession, speaks: str, at: Where, request: Request) -> Answer:
     """Returns the member's reply, or the reason why there was none."""
     began = time.monotonic()
-    sent = "nothing was written" if request.value is None else "it may have been written all the same"
+    write_note = "nothing was written" if request.value is None else "it may have been written all the same"
     try:
         async with asyncio.timeout(TIMEOUT_S):
-            found = await KEY_CLIENTS[speaks].ask(http, at, request)
+            reply = await KEY_CLIENTS[speaks].ask(http, at, request)
     except TimeoutError:
-        found = Answer(error=f"no answer within {TIMEOUT_S:.0f} s: {sent}")
+        reply = Answer(error=f"no answer within {TIMEOUT_S:.0f} s: {write_note}")
     except ConnectionRefusedError:
-        found = Answer(error="connection refused; nothing was sent")
+        reply = Answer(error="connection refused; nothing was sent")
     except (OSError, Unanswered, aiohttp.ClientError) as error:
-        found = Answer(error=f"no answer ({error or type(error).__name__}): {sent}")
+        reply = Answer(error=f"no answer ({error or type(error).__name__}): {write_note}")
     took_ms = round((time.monotonic() - began) * 1000, 1)
-    return msgspec.structs.replace(found, member=found.member or at.member, took_ms=took_ms)
+    return msgspec.structs.replace(reply, member=reply.member or at.member, took_ms=took_ms)
 
 
 def typed(speaks: str, at: Where, request: Request) -> str:
-    """The command for a terminal."""
+    """Returns the shell command that is equivalent to the request."""
     return shlex.join(KEY_CLIENTS[speaks].command(at, request))
 
 
 async def _resp(at: Where, *commands: tuple[str, ...]) -> list[Any]:
-    """The reply to each command, sent together; raises Unanswered, OSError."""
+    """Sends pipelined RESP commands, and returns their replies. Raises NoReply or OSError."""
     reader, writer = await asyncio.open_connection(at.host, at.port)
     try:
         parser = hiredis.Reader(replyError=hiredis.ReplyError)
@@ -109,13 +109,13 @@ async def _ask_redis(_http: aiohttp.ClientSession, at: Where, request: Request) 
 
 
 async def _ask_own(_http: aiohttp.ClientSession, at: Where, request: Request) -> Answer:
-    """The lab's own members say who has answered, which may be another one, and in which term."""
+    """Sends a request to one of the lab's own stores, which also report who replied and in which term."""
     _, reply = await _resp(at, ("CLIENT", "META", "ON"), request.words)
     if not (isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], list)):
         return _answer(reply)
-    value, (member, term, *_) = reply
-    found = _answer(value)
-    return msgspec.structs.replace(found, member=_text(member) if member else None, term=term)
+    value, (responder, term, *_) = reply
+    result = _answer(value)
+    return msgspec.structs.replace(result, member=_text(responder) if responder else None, term=term)
 
 
 def _answer(reply: Any) -> Answer:
@@ -149,8 +149,8 @@ async def _ask_etcd(http: aiohttp.ClientSession, at: Where, request: Request) ->
     term = int(header["raft_term"]) if str(header.get("raft_term", "")).isdecimal() else None
     if request.value is not None:
         return Answer(value="OK", term=term)
-    found = document.get("kvs") or []
-    value = base64.b64decode(found[0].get("value", "")).decode("utf-8", "backslashreplace") if found else None
+    kvs = document.get("kvs") or []
+    value = base64.b64decode(kvs[0].get("value", "")).decode("utf-8", "backslashreplace") if kvs else None
     return Answer(value=value, term=term)
 
 
@@ -183,4 +183,4 @@ KEY_CLIENTS: Final[Mapping[str, KeyClient]] = {
     "redis-cluster": KeyClient(_ask_redis, _redis_cli),
     "etcd": KeyClient(_ask_etcd, _etcdctl),
 }
-"""The clients, keyed by `System.speaks`. Others keep no keys."""
+"""The clients by the protocol in `System.speaks`. Systems with other protocols store no keys."""

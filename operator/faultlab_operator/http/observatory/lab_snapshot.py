@@ -86,28 +86,28 @@ class LabSnapshots:
     def take(self) -> list[State]:
         """Returns the state of every object. `atMs` is 0, so that snapshots can be compared."""
         self._used.clear()
-        found = [*self._systems(), *self._loads(), *self._faults(), *self._runs()]
-        self._made = {what: made for what, made in self._made.items() if what in self._used}
+        states = [*self._systems(), *self._loads(), *self._faults(), *self._runs()]
+        self._made = {cache_key: entry for cache_key, entry in self._made.items() if cache_key in self._used}
         if self._masked_scenarios is not None:
-            uids = {state.id for state in found if isinstance(state, Run)}
-            uids |= {state.run for state in found if isinstance(state, Fault) and state.run}
+            uids = {state.id for state in states if isinstance(state, Run)}
+            uids |= {state.run for state in states if isinstance(state, Fault) and state.run}
             self._masked_scenarios.keep_only(uids)
-        return found
+        return states
 
     def load_statuses(self) -> dict[str, LoadStatus]:
         """Returns each load's latest status, by id."""
         cache, hub = self._services.cache, self._services.loads
-        found: dict[str, LoadStatus] = {}
+        statuses: dict[str, LoadStatus] = {}
         for obj in cache.list("LoadTest"):
             key = key_of(obj)
             status = hub.status(key.namespace, key.name)
             if status is not None:
-                found[id_of(key)] = status
+                statuses[id_of(key)] = status
         for key, pods in self._writers():
-            together = as_one(seen_by(hub, key.namespace, pods))
-            if together is not None:
-                found[_clients(key)] = together
-        return found
+            merged = as_one(seen_by(hub, key.namespace, pods))
+            if merged is not None:
+                statuses[_clients(key)] = merged
+        return statuses
 
     def systems(self) -> Iterator[Key]:
         for kind in SYSTEMS:
@@ -116,9 +116,9 @@ class LabSnapshots:
 
     def _systems(self) -> Iterator[State]:
         """Yields the systems' documents, skipping a system whose documents cannot be built."""
-        there = list(self.systems())
-        self._broken.intersection_update(there)
-        for key in there:
+        system_keys = list(self.systems())
+        self._broken.intersection_update(system_keys)
+        for key in system_keys:
             try:
                 yield from self._system(key)
                 self._broken.discard(key)
@@ -132,11 +132,11 @@ class LabSnapshots:
         assert obj is not None  # nothing was awaited since it was listed
         views = all_members.views(self._services, key, obj)
         version = obj["metadata"].get("generation")
-        places = self._remembered(("places", key), version, places_of, obj)
+        roles = self._remembered(("places", key), version, places_of, obj)
         drawing = self._remembered(("drawing", key), version, drawing_of, obj)
         # Its status may list the serving members.
         latest = obj["metadata"].get("resourceVersion")
-        keys = self._remembered(("keys", key), latest, speaks_of, obj) is not None
+        has_keys = self._remembered(("keys", key), latest, speaks_of, obj) is not None
         workloads = self._remembered(("workloads", key), latest, workloads_of, obj)
         ready = _condition(obj, "Ready")
         is_ready, message = ready.get("status") == "True", ready.get("message") or ""
@@ -145,10 +145,10 @@ class LabSnapshots:
                 key,
                 0,
                 views,
-                places,
+                roles,
                 ready=is_ready,
                 message=message,
-                keys=keys,
+                keys=has_keys,
                 drawing=drawing,
                 workloads=workloads,
             ),
@@ -156,7 +156,7 @@ class LabSnapshots:
         )
 
     def _writers(self) -> Iterator[tuple[Key, tuple[str, ...]]]:
-        """The systems whose members write histories by themselves, and who does."""
+        """Yields (system, pods) for each system whose own pods write histories."""
         for kind, system in SYSTEMS.items():
             if system.clients.histories is None:
                 continue
@@ -168,8 +168,8 @@ class LabSnapshots:
         statuses = self.load_statuses()
         for obj in self._services.cache.list("LoadTest"):
             key = key_of(obj)
-            about = obj["spec"]["system"]
-            system = id_of(Key(about["kind"], key.namespace, about["name"]))
+            system_ref = obj["spec"]["system"]
+            system = id_of(Key(system_ref["kind"], key.namespace, system_ref["name"]))
             pod = load_pod_name(key.name)
             page = page_url(self._services.settings.locust_url, key.namespace, pod)
             yield _load(id_of(key), system, (pod,), statuses.get(id_of(key)), page)
@@ -193,10 +193,12 @@ class LabSnapshots:
                 continue
             phase: FaultPhase = "waiting"
             if status.injected_at:
-                phase = (
-                    "standing" if is_wanted(fault, now) else "healing" if is_healing(fault, now) else "over"
-                )
-                phase = "waiting" if phase == "standing" and status.lifted else phase
+                if is_wanted(fault, now):
+                    phase = "waiting" if status.lifted else "standing"
+                elif is_healing(fault, now):
+                    phase = "healing"
+                else:
+                    phase = "over"
             elif is_finished(fault):
                 phase = "refused"
             masked = self._get_masked(fault.scenario.uid) if fault.scenario else _NO_SCENARIO
@@ -222,22 +224,23 @@ class LabSnapshots:
         return None if self._masked_scenarios is None else self._masked_scenarios.get(uid)
 
     def _remembered(self, what: Hashable, version: object, make: Callable[..., Made], *given: Any) -> Made:
+        """Returns `make(*args)`, cached under `cache_key` until `version` changes. None is never cached."""
         self._used.add(what)
-        known = self._made.get(what)
-        if known is None or known[0] != version or version is None:
-            known = self._made[what] = version, make(*given)
-        made: Made = known[1]
-        return made
+        entry = self._made.get(what)
+        if entry is None or entry[0] != version or version is None:
+            entry = self._made[what] = version, make(*given)
+        value: Made = entry[1]
+        return value
 
 
 def _clients(system: Key) -> str:
-    """The id of a system's own clients as a load."""
+    """Returns the load id that represents a system's own clients."""
     return id_of(Key("Clients", system.namespace, system.name))
 
 
 def _condition(obj: Object, kind: str) -> Mapping[str, Any]:
     conditions = (obj.get("status") or {}).get("conditions") or ()
-    return next((each for each in conditions if each["type"] == kind), {})
+    return next((condition for condition in conditions if condition["type"] == kind), {})
 
 
 def _load(id_: str, system: str, pods: tuple[str, ...], status: LoadStatus | None, page: str | None) -> Load:
@@ -249,8 +252,8 @@ def _load(id_: str, system: str, pods: tuple[str, ...], status: LoadStatus | Non
 def _fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario | None) -> Fault:
     status, kind = fault.status, fault.kind_name
     description = status.condition("Selected").message if status.is_true("Selected") else ""
-    about = fault.spec.selector.system if fault.spec.selector else None
-    onsets = tuple(Onset(each.name, unix_ms(each.began_at) or 0) for each in status.onsets)
+    system_ref = fault.spec.selector.system if fault.spec.selector else None
+    onsets = tuple(Onset(onset.name, unix_ms(onset.began_at) or 0) for onset in status.onsets)
     # Such a fault begins when it reaches its first member; an earlier time would be drawn as a second band.
     armed = fault.spec.triggered and phase == "standing" and not onsets
     return Fault(
@@ -259,7 +262,7 @@ def _fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario | Non
         kind=kind,
         phase=phase,
         does=masked.masker.mask(description, "prose") if masked else "",
-        system=id_of(Key(about.kind, fault.target_namespace, about.name)) if about else None,
+        system=id_of(Key(system_ref.kind, fault.target_namespace, system_ref.name)) if system_ref else None,
         members=status.separated or tuple(sorted(FAULTS[kind].touches(fault) if status.conditions else ())),
         makes=makes_of(fault),
         edges=edge_documents(status.severed, status.degraded),
@@ -295,18 +298,18 @@ def _run(scenario: Scenario, masked: MaskedScenario) -> Run:
         title=masked.title,
         phase=status.phase or "Pending",
         phases=tuple(
-            PhaseSpan(each.name, unix_ms(each.started_at) or 0, unix_ms(each.ended_at))
-            for each in status.phases
+            PhaseSpan(phase.name, unix_ms(phase.started_at) or 0, unix_ms(phase.ended_at))
+            for phase in status.phases
         ),
         began_ms=unix_ms(status.started_at),
         ended_ms=unix_ms(status.ended_at),
         expected_ms=expected_ms(scenario.spec),
         expects=tuple(map(expectation, expect)),
         intended=intended(expect),
-        meanings=meanings(expect, (each.name for each in status.checks)),
+        meanings=meanings(expect, (check.name for check in status.checks)),
         verdict=status.verdict,
         reasons=tuple(status.reasons),
-        checks=tuple(CheckResult(each.name, each.result, each.message) for each in status.checks),
+        checks=tuple(CheckResult(check.name, check.result, check.message) for check in status.checks),
         systems=tuple(id_of(key) for key in systems_of(scenario)),
         files=dict.fromkeys(status.artifacts, 0),
     )

@@ -1,10 +1,10 @@
-"""The course on the lab's page. Its documents are in `faultlab.course`; an error is a sentence as plain text.
+"""Serves the course in the web UI. Its documents are in `faultlab.course`; errors are plain text.
 
 A lesson's settings are the parameter `set=NAME=VALUE`, repeated.
 
 - `GET v1/course`: the `Contents`. `GET v1/course/NAME`: the lesson's `Opening`.
 - `GET v1/course/NAME/run[?seed=N]`: `Played`, with a simulated or recorded run.
-- `POST v1/course/NAME/live`, with the page's token: starts the lesson's scenario, and answers `Started`.
+- `POST v1/course/NAME/live`, with the page's token: starts the lesson's scenario, and returns `Started`.
 - `GET v1/course/NAME/live/UID`: `Progress` (202) until that run is judged, and then `Played`.
 - `POST v1/course/NAME/comparison` with a `Pair`: `SideBySide`. It changes nothing, and needs no token.
 """
@@ -42,26 +42,28 @@ from faultlab_operator.services import Services
 MAX_SEED: Final = 2**32 - 1
 MAX_PAIR_BYTES: Final = 64 * 1024
 _REMEMBERED: Final = 32
-"""How many started runs, and how many runs that a child has built."""
+"""The size of both caches: of started runs, and of runs that a child process has built."""
 MAX_WAITING: Final = 16
-"""Requests for a child, the one that has its turn included. More are refused."""
+"""The limit on requests that wait for a child process or use it. Further ones are refused."""
 
 _Handler = Callable[[web.Request], Awaitable[web.Response]]
 
 
 class Played(msgspec.Struct, frozen=True):
-    """A run, and what the lesson makes of it."""
+    """A run, and the lesson's outcome for it."""
 
     run: Run
     outcome: LessonOutcome
 
 
 class Started(msgspec.Struct, frozen=True):
+    """The uid of a lesson's Scenario that was just created."""
+
     uid: str
 
 
 class Progress(msgspec.Struct, frozen=True, rename="camel"):
-    """Of a run that is not judged yet. The times are 0 until the operator has taken it up."""
+    """The progress of a run that is not judged yet. The times are 0 until the operator has started it."""
 
     phase: str
     elapsed_ms: int = 0
@@ -69,13 +71,15 @@ class Progress(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Measured(msgspec.Struct, frozen=True):
-    """What a comparison needs of a run."""
+    """The settings and facts of a run, which are all that a comparison needs."""
 
     settings: dict[str, Value]
     facts: dict[str, Value]
 
 
 class Pair(msgspec.Struct, frozen=True):
+    """The two runs to compare."""
+
     run: Measured
     other: Measured
 
@@ -86,13 +90,13 @@ class Lessons:
     def __init__(self, services: Services, store: RunStore, actions: Actions) -> None:
         self._services, self._store, self._actions = services, store, actions
         self._turn = asyncio.Lock()
-        """One child at a time: anybody who reaches the page may ask for a simulation."""
+        """Allows one child process at a time, since anybody who reaches the page may request a simulation."""
         self._waiting = 0
         self._contents = functools.cache(play.contents)
-        """Reading every lesson takes the interpreter from the operator's loop for a fifth of a second."""
+        """Cached, because reading every lesson blocks the operator's loop for a fifth of a second."""
         self._built: OrderedDict[tuple[str, ...], Run] = OrderedDict()
         self._started: OrderedDict[str, Key] = OrderedDict()
-        """By uid. A run has no directory for its first moments."""
+        """The Scenario's key by run uid, since a run has no directory at first."""
 
     def routes(self) -> list[web.RouteDef]:
         return [
@@ -152,8 +156,8 @@ class Lessons:
         except msgspec.DecodeError as error:
             raise web.HTTPBadRequest(text=f"that is not a pair of runs: {error}\n") from error
         run, other = (
-            Run(origin="live", settings=each.settings, facts=each.facts, steps=())
-            for each in (pair.run, pair.other)
+            Run(origin="live", settings=measured.settings, facts=measured.facts, steps=())
+            for measured in (pair.run, pair.other)
         )
         try:
             return _json(play.side_by_side(lesson, run, other))
@@ -161,7 +165,7 @@ class Lessons:
             raise web.HTTPBadRequest(text="a fact of these runs is not of its declared type\n") from error
 
     async def _progress(self, uid: str, stored: StoredRun | None) -> Progress:
-        """Of a run without a verdict. Raises CourseError if it will never have one."""
+        """Returns the progress of a run without a verdict. Raises CourseError if it will never have one."""
         summary = stored.summary if stored else None
         key = Key("Scenario", summary.namespace, summary.name) if summary else self._started.get(uid)
         if key is None:
@@ -185,6 +189,10 @@ class Lessons:
         return Progress(phase, max(elapsed_ms, 0), summary.expected_ms)
 
     async def _from_child(self, *command: str) -> Run:
+        """Returns the run that a child process prints for `command` (module and arguments).
+
+        Results are cached.
+        """
         if command in self._built:
             return self._built[command]
         if self._waiting >= MAX_WAITING:
@@ -207,12 +215,12 @@ class Lessons:
 
 
 async def _asked(request: web.Request) -> tuple[Lesson, dict[str, Value]]:
-    """The lesson and its settings. Raises CourseError or HTTPException."""
+    """Returns the (lesson, settings) that a request names. Raises CourseError or HTTPException."""
     name = request.match_info["name"]
     if name not in await asyncio.to_thread(catalogue.names):
         raise web.HTTPNotFound(text=f"there is no lesson {name[:60]!r}: GET v1/course lists them\n")
     lesson = await asyncio.to_thread(catalogue.load, name)
-    given = {}
+    given: dict[str, str] = {}
     for pair in request.query.getall("set", ()):
         setting, equals, value = pair.partition("=")
         if not equals:
@@ -222,7 +230,7 @@ async def _asked(request: web.Request) -> tuple[Lesson, dict[str, Value]]:
 
 
 def _plainly(handler: _Handler) -> _Handler:
-    """Turns the errors that a student can meet into their sentences."""
+    """Wraps a handler so that the errors a student can meet become plain-text HTTP errors."""
 
     async def handle(request: web.Request) -> web.Response:
         try:

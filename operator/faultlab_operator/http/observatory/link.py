@@ -1,6 +1,6 @@
-"""The page's address with the token, for those who may run a program in the operator's pod.
+"""Builds the web UI's address with the token, for users who may run a program in the operator's pod.
 
-They could read the key that the token is made from there anyway.
+They could read the key from which the token is derived there anyway.
 """
 
 from faultlab.contract.observatory import page_token
@@ -11,7 +11,10 @@ from faultlab_operator.kube.connection import Connection
 
 
 async def page_link(connection: Connection, settings: Settings) -> str:
-    """Without `pages_url`, where `kubectl port-forward` makes it appear. Raises KubeError, SecretUnusable."""
+    """Returns the web UI's URL with its token. Raises KubeError or SecretUnusable.
+
+    Without `pages_url`, the URL is the local one that `kubectl port-forward` provides.
+    """
     async with KubeClient(connection, Cache()) as kube:
         secret = await kube.get("Secret", settings.namespace, SECRET)
     page = settings.pages_url or f"http://localhost:{settings.http_port}"

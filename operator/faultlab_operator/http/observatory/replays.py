@@ -1,5 +1,4 @@
-"""Past runs for browsers: each replay is built by a child process, since the operator's loop must not
-wait."""
+"""Serves past runs to browsers. Each replay is built in a child process, to keep the operator's loop free."""
 
 import asyncio
 from collections import OrderedDict
@@ -29,7 +28,7 @@ class Replays:
         self._store = store
         self._turn = asyncio.Semaphore(AT_ONCE)
         self._cache: OrderedDict[tuple[Path, int], bytes] = OrderedDict()
-        """The replays, keyed by directory and its size."""
+        """The replays, keyed by the run's directory and its size."""
 
     def routes(self) -> list[web.RouteDef]:
         return [
@@ -45,18 +44,18 @@ class Replays:
     async def proofs(self, request: web.Request) -> web.Response:
         run = await self._find(request.match_info["uid"])
         try:
-            found = await asyncio.to_thread(proofs, run.path)
+            run_proofs = await asyncio.to_thread(proofs, run.path)
         except RecordError as error:
             raise web.HTTPUnprocessableEntity(text=f"the run cannot be read: {error}\n") from error
-        return web.Response(body=msgspec.json.encode(found), content_type="application/json")
+        return web.Response(body=msgspec.json.encode(run_proofs), content_type="application/json")
 
     async def differences(self, request: web.Request) -> web.Response:
         runs = await self._find(request.query.get("from", "")), await self._find(request.match_info["uid"])
-        found = await asyncio.to_thread(_differences, *(run.path for run in runs))
-        return web.Response(body=msgspec.json.encode(found), content_type="application/json")
+        changes = await asyncio.to_thread(_differences, *(run.path for run in runs))
+        return web.Response(body=msgspec.json.encode(changes), content_type="application/json")
 
     async def _find(self, uid: str) -> StoredRun:
-        """Finds a finished run. Raises HTTPException where there is none."""
+        """Returns a finished run. Raises HTTPNotFound, or HTTPConflict if it is still running."""
         run = await asyncio.to_thread(self._store.by_uid, uid) if is_name(uid) else None
         if run is None:
             raise web.HTTPNotFound(
@@ -68,15 +67,15 @@ class Replays:
 
     async def _build_replay(self, run: StoredRun) -> bytes:
         """Returns the cached replay or builds it; raises HTTPException on failure."""
-        what = run.path, run.size
+        cache_key = run.path, run.size
         async with self._turn:
-            known = self._cache.get(what)
-            if known is None:
-                known = self._cache[what] = await _build_replay(run.path)
-            self._cache.move_to_end(what)
+            replay = self._cache.get(cache_key)
+            if replay is None:
+                replay = self._cache[cache_key] = await _build_replay(run.path)
+            self._cache.move_to_end(cache_key)
             while sum(map(len, self._cache.values())) > KEPT_BYTES and len(self._cache) > 1:
                 self._cache.popitem(last=False)
-            return known
+            return replay
 
 
 def _differences(before: Path, after: Path) -> Differences:
@@ -84,8 +83,8 @@ def _differences(before: Path, after: Path) -> Differences:
     from faultlab_operator.report.comparison import changed_settings
 
     verdicts = read_verdict(before), read_verdict(after)
-    found = changed_settings(*(None if each is None else each.settings for each in verdicts))
-    return Differences(tuple(Difference(each.name, each.before, each.after) for each in found))
+    changes = changed_settings(*(None if verdict is None else verdict.settings for verdict in verdicts))
+    return Differences(tuple(Difference(change.name, change.before, change.after) for change in changes))
 
 
 async def _build_replay(directory: Path) -> bytes:

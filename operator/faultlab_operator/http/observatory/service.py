@@ -1,4 +1,4 @@
-"""All of the observatory for the pages' server: its routes, and the watching behind them."""
+"""Assembles the web UI's backend: its routes, and the watcher that feeds them."""
 
 import asyncio
 import secrets
@@ -18,7 +18,7 @@ from faultlab_operator.services import Services
 
 
 class Observatory:
-    """`watch` and `end` are for the application's `cleanup_ctx` and `on_shutdown`."""
+    """The web UI's backend. Register `watch` with `cleanup_ctx`, and `close` with `on_shutdown`."""
 
     def __init__(self, services: Services, store: RunStore, key: Callable[[], str]) -> None:
         settings = services.settings
@@ -33,10 +33,15 @@ class Observatory:
         self._lessons = Lessons(services, store, self._actions)
 
     def routes(self) -> list[web.RouteDef]:
-        parts = self._stream, self._replays, self._actions, self._lessons
-        return [route for part in parts for route in part.routes()]
+        return [
+            *self._stream.routes(),
+            *self._replays.routes(),
+            *self._actions.routes(),
+            *self._lessons.routes(),
+        ]
 
     async def watch(self, _app: web.Application) -> AsyncIterator[None]:
+        """Runs the watcher in the background while the application runs."""
         task = asyncio.create_task(self._watcher.run(), name="observatory")
         yield
         task.cancel()

@@ -1,7 +1,7 @@
 """Serves the journal to browsers, as one snapshot or as server-sent events.
 
-A reader that takes its events too slowly is given the lab as it is now instead of what it has missed, and one
-that takes nothing at all is disconnected; its browser reconnects and resumes.
+A reader that is too slow gets a fresh snapshot instead of the events that it missed. A reader that stops
+reading is disconnected; its browser reconnects and resumes.
 """
 
 import asyncio
@@ -67,21 +67,21 @@ class Stream:
 
     async def _serve(self, request: web.Request, response: web.StreamResponse, back_ms: int) -> None:
         journal = self._journal
-        known = request.headers.get("Last-Event-ID", "")
-        first = journal.after(known)
+        last_event_id = request.headers.get("Last-Event-ID", "")
+        first = journal.after(last_event_id)
         await _write(response, RETRY)
         if first is None:
             # A viewer from before an operator restart already has more history than this operator.
-            event, first = journal.lab_event(_now_ms(), 0 if known else back_ms)
+            event, first = journal.lab_event(_now_ms(), 0 if last_event_id else back_ms)
             await _write(response, event)
         caught_up = False
         while not journal.closed:
-            found = journal.read(first)
-            if found is None or (caught_up and journal.age_ms(first, _now_ms()) > BEHIND_MS):
+            batch = journal.read(first)
+            if batch is None or (caught_up and journal.age_ms(first, _now_ms()) > BEHIND_MS):
                 event, first = journal.lab_event(_now_ms())
                 await _write(response, event)
                 continue
-            events, first = found
+            events, first = batch
             if events:
                 await _write(response, events)
                 continue
@@ -94,7 +94,7 @@ class Stream:
 
 
 async def _write(response: web.StreamResponse, data: bytes) -> None:
-    """Raises TimeoutError where the connection takes nothing."""
+    """Writes to the stream. Raises TimeoutError if the client stops reading."""
     async with asyncio.timeout(STUCK_S):
         await response.write(data)
 

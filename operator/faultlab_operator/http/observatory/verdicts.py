@@ -1,4 +1,4 @@
-"""Adds to the live lab's finished runs what only their verdict files have: the lesson and the story."""
+"""Adds to the live lab's finished runs what only their verdict files have: the summary and the story."""
 
 import asyncio
 from collections.abc import Callable, Collection
@@ -11,17 +11,17 @@ from faultlab_operator.runs.store import RunStore
 
 
 class Verdicts:
-    """Reads each run's verdict once, beside the operator's loop, and calls `arrived` when it has."""
+    """Reads each run's verdict once, in a thread, and calls `on_read` when it has."""
 
     def __init__(self, store: RunStore, arrived: Callable[[], None]) -> None:
         self._store = store
         self._arrived = arrived
         self._reads: dict[str, asyncio.Task[VerdictDocument | None]] = {}
         self._completed: dict[str, tuple[Run, Run]] = {}
-        """By uid: the run as it was given last, and the same with its lesson."""
+        """The (latest run passed in, the same run with its summary), by uid."""
 
     def completed(self, run: Run) -> Run:
-        """Returns the run with its lesson; unchanged until that is read, or if it has no verdict file."""
+        """Returns the run with its summary; unchanged until that is read, or if it has no verdict file."""
         if run.verdict is None:
             return run
         read = self._reads.get(run.id)
@@ -31,10 +31,10 @@ class Verdicts:
             read.add_done_callback(lambda _: self._arrived())
         if not read.done() or (verdict := read.result()) is None:
             return run
-        known = self._completed.get(run.id)
-        if known is None or known[0] is not run:
-            known = self._completed[run.id] = run, with_lesson(run, verdict)
-        return known[1]
+        cached = self._completed.get(run.id)
+        if cached is None or cached[0] is not run:
+            cached = self._completed[run.id] = run, with_lesson(run, verdict)
+        return cached[1]
 
     def keep_only(self, ids: Collection[str]) -> None:
         """Forgets the runs that the lab no longer shows."""

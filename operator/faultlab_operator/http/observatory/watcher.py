@@ -83,7 +83,7 @@ class Watcher:
 
     @contextlib.contextmanager
     def watched(self) -> Iterator[None]:
-        """While somebody watches, members and loads are asked more often."""
+        """Registers a viewer for the duration of the block. Viewers make the operator poll more often."""
         self._viewers += 1
         self._news.set()
         try:
@@ -94,16 +94,17 @@ class Watcher:
     def refresh(self) -> None:
         """Takes a snapshot and journals what changed."""
         now_ms = self._now_ms()
-        found: dict[tuple[type, str], State] = {}
-        for each in self._snapshots.take():
-            found[type(each), each.id] = self._verdicts.completed(each) if isinstance(each, Run) else each
-        self._verdicts.keep_only({id_ for _, id_ in found})
-        for what, state in found.items():
-            if self._shown.get(what) != state:
+        current: dict[tuple[type, str], State] = {}
+        for document in self._snapshots.take():
+            key = type(document), document.id
+            current[key] = self._verdicts.completed(document) if isinstance(document, Run) else document
+        self._verdicts.keep_only({id_ for _, id_ in current})
+        for state_key, state in current.items():
+            if self._shown.get(state_key) != state:
                 self._journal.add(msgspec.structs.replace(state, at_ms=now_ms), now_ms)
-        for gone in sorted({id_ for _, id_ in self._shown} - {id_ for _, id_ in found}):
+        for gone in sorted({id_ for _, id_ in self._shown} - {id_ for _, id_ in current}):
             self._journal.add(Gone(now_ms, gone), now_ms)
-        self._shown = found
+        self._shown = current
         systems = frozenset(self._snapshots.systems())
         self._listen(systems)
         self._tick(now_ms)
@@ -123,12 +124,13 @@ class Watcher:
         if key.kind in _WATCHED:
             self._news.set()
         if key.kind == "Scenario" and before is not None and now is not None:
-            now_ms, known = self._now_ms(), _warnings(before)
+            now_ms, old_warnings = self._now_ms(), _warnings(before)
             for warning in _warnings(now):
-                if warning not in known:
+                if warning not in old_warnings:
                     self._journal.add(Mark(now_ms, "Warning", warning, of=now["metadata"]["uid"]), now_ms)
 
     def _listen(self, systems: frozenset[Key]) -> None:
+        """Subscribes to the member events of exactly these systems."""
         for key in systems - self._listening.keys():
             handler = functools.partial(self._on_member_event, id_of(key))
             self._listening[key] = self._services.members.subscribe(key, handler)
@@ -158,16 +160,18 @@ class Watcher:
         self._journal.add(mark, now_ms)
 
     def _tick(self, now_ms: int) -> None:
-        """Ticks that are over, in order, once all loads have reported them."""
+        """Journals the completed ticks in order, once all running loads have reported them or timed out."""
         statuses = self._snapshots.load_statuses()
         for load in self._throughputs.keys() - statuses.keys():
             del self._throughputs[load]
         for load, status in statuses.items():
             self._throughputs.setdefault(load, Throughput()).add_status(status, now_ms)
-        running = {load: self._throughputs[load] for load, each in statuses.items() if each.phase in _AT_WORK}
-        over_ms = tick_before(now_ms)
-        self._ticked_ms = max(self._ticked_ms, over_ms - 2 * TIMEOUT_MS)
-        while self._ticked_ms < over_ms:
+        running = {
+            load: self._throughputs[load] for load, status in statuses.items() if status.phase in _AT_WORK
+        }
+        last_tick_ms = tick_before(now_ms)
+        self._ticked_ms = max(self._ticked_ms, last_tick_ms - 2 * TIMEOUT_MS)
+        while self._ticked_ms < last_tick_ms:
             end_ms = self._ticked_ms + TICK_MS
             if end_ms > now_ms - TIMEOUT_MS and not all(
                 throughput.knows(end_ms) for throughput in running.values()
@@ -177,36 +181,36 @@ class Watcher:
             loads = {load: throughput.slice(end_ms) for load, throughput in running.items()}
             if loads:
                 self._journal.add(Tick(end_ms, loads=loads), now_ms)
-        if over_ms > self._logs_checked_ms:
-            self._logs_checked_ms = over_ms
+        if last_tick_ms > self._logs_checked_ms:
+            self._logs_checked_ms = last_tick_ms
             logs = self._moved()
             if logs:
-                self._journal.add(Tick(over_ms, logs=logs), now_ms)
+                self._journal.add(Tick(last_tick_ms, logs=logs), now_ms)
 
     def _moved(self) -> dict[str, dict[str, LogEnds]]:
         """Returns, by system, the members whose logs changed since the last tick."""
         moved: dict[str, dict[str, LogEnds]] = {}
-        now: dict[tuple[str, str], LogEnds] = {}
+        current: dict[tuple[str, str], LogEnds] = {}
         for key in self._snapshots.systems():
             for name, view in self._services.members.statuses(key).items():
                 ends = log_ends(view.status)
                 if ends != _NO_LOG:
-                    now[id_of(key), name] = ends
+                    current[id_of(key), name] = ends
                     if self._logs.get((id_of(key), name)) != ends:
                         moved.setdefault(id_of(key), {})[name] = ends
-        self._logs = now
+        self._logs = current
         return moved
 
     def _hurry_on(self, systems: frozenset[Key]) -> None:
         """Polls exactly these systems and their loads more often."""
         loads = [Key(*id_.split("/")) for id_ in self._throughputs] if systems else []
-        wanted = systems | {key for key in loads if key.kind == "LoadTest"}
-        if wanted == self._hurried:
+        targets = systems | {key for key in loads if key.kind == "LoadTest"}
+        if targets == self._hurried:
             return
-        self._hurried = wanted
+        self._hurried = targets
         with self._hurry:
             self._hurry = contextlib.ExitStack()
-            for key in wanted:
+            for key in targets:
                 hub = self._services
                 self._hurry.enter_context(
                     hub.loads.hurried(key.namespace, key.name)

@@ -14,7 +14,10 @@ class MachineClock:
     __slots__ = ("_loop", "_offset_ns", "_since_ns", "_then_ns", "rate")
 
     def __init__(self, loop: Loop, rate: float, started_ns: int, offset_ns: int) -> None:
-        """`rate`: how many of its seconds pass in one of the world's; `started_ns`: its initial reading."""
+        """Creates a clock that runs at `rate` times simulation time, and initially reads `started_ns`.
+
+        `offset_ns` is how far the wall clock is ahead of the monotonic one.
+        """
         self._loop = loop
         self._since_ns = loop.now
         self._then_ns = started_ns
@@ -22,11 +25,11 @@ class MachineClock:
         self.rate = rate
 
     def monotonic_ns(self) -> int:
-        """Never runs backwards, whatever the drift."""
+        """Returns the monotonic time, which never runs backwards, whatever the drift."""
         return self._then_ns + int((self._loop.now - self._since_ns) * self.rate)
 
     def wall_ms(self) -> int:
-        """Milliseconds since 1970 as this machine believes."""
+        """Returns this machine's wall time in milliseconds since 1970."""
         return _EPOCH_MS + (self.monotonic_ns() + self._offset_ns) // MS
 
     def wall_us(self) -> int:
@@ -34,18 +37,18 @@ class MachineClock:
         return _EPOCH_MS * 1000 + (self.monotonic_ns() + self._offset_ns) // 1000
 
     def wall_time(self) -> str:
-        """RFC 3339, UTC."""
-        moment = _EPOCH + timedelta(microseconds=(self.monotonic_ns() + self._offset_ns) // 1000)
-        return moment.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        """Returns this machine's wall time in RFC 3339, UTC."""
+        time = _EPOCH + timedelta(microseconds=(self.monotonic_ns() + self._offset_ns) // 1000)
+        return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
     def drift(self, rate: float) -> None:
-        """Runs at another speed from now on."""
+        """Changes the clock's rate from now on."""
         self._then_ns = self.monotonic_ns()
         self._since_ns = self._loop.now
         self.rate = rate
 
     def jump(self, by_ns: int) -> None:
-        """The wall clock is set; the monotonic one is not."""
+        """Moves the wall clock by `by_ns`. The monotonic clock is unaffected."""
         self._offset_ns += by_ns
 
     def world_ns(self, local_ns: float) -> int:

@@ -1,7 +1,7 @@
-"""The disk queue of one process: jobs one after another, each taking its time.
+"""The disk queue of one process: jobs run one after another, and each takes some time.
 
-A job does its work at the end of its time. When the power goes before that, the job may have come as
-far as its first sync: what it wrote is then on its way to the platter, whole, in part or not at all.
+A job does its work at the end of its time. If the power fails before that, the job may have run as far as its
+first sync. What it wrote then reaches the disk completely, partly or not at all.
 """
 
 from collections import deque
@@ -27,8 +27,11 @@ class SimDiskQueue:
         on_failure: Callable[[OSError], None],
         on_broken: Callable[[BaseException], None],
     ) -> None:
-        """`enter(done)` calls back into the process; `on_failure` ends it, for what disks may do, and
-        `on_broken` for what no job may."""
+        """Creates a queue whose jobs take `latency_ns()` each.
+
+        `enter(done)` runs a completion callback in the process. `on_failure` ends the process after a disk
+        error (OSError), and `on_broken` after any other exception from a job.
+        """
         self._loop = loop
         self._rng = rng
         self._files = files
@@ -48,7 +51,10 @@ class SimDiskQueue:
             self._start()
 
     def end(self, power: bool) -> None:
-        """The process is gone, and with it its jobs; after a power cut the one under way may have begun."""
+        """Drops all jobs because the process ended.
+
+        After a power cut, the current job may have partly run.
+        """
         self._ended = True
         if power and self._jobs and self._rng.random() < 0.7:
             self._files.dying = True

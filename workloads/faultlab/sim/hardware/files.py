@@ -1,9 +1,9 @@
 """An in-memory implementation of runtime/files.py that loses unsynced data in a power cut.
 
-What is on the platter and what the operating system shows are two things: writes, truncations, new names and
-renames are visible immediately, and survive a power cut only after `sync` (of the file) or `sync_directory`
-(of its name). A power cut keeps an arbitrary part of the rest: whole writes, the first of them, single
-sectors. A process that merely dies loses nothing.
+What is durable differs from what the operating system shows. Writes, truncations, new names and renames are
+visible immediately, but survive a power cut only after `sync` (of the file) or `sync_directory` (of its
+name). A power cut keeps an arbitrary subset of the rest: all writes, the first few, or single sectors. A
+process that merely dies loses nothing.
 """
 
 import errno
@@ -18,11 +18,11 @@ SECTOR_BYTES = 512
 
 
 class PowerCut(Exception):
-    """Raised out of a job by the first sync after the power went."""
+    """Raised inside a disk job by the first sync after a power cut."""
 
 
 class Inode:
-    """A file's bytes: as read, as on the platter, and the writes in between."""
+    """A file's contents as read, its durable contents, and the unsynced writes in between."""
 
     __slots__ = ("data", "durable", "pending", "synced_writes")
 
@@ -30,9 +30,9 @@ class Inode:
         self.data = bytearray()
         self.durable = bytearray()
         self.pending: list[tuple[int, bytes | None]] = []
-        """(offset, bytes) of a write; (size, None) of a change of size."""
+        """The unsynced changes: (offset, bytes) for a write, and (size, None) for a resize."""
         self.synced_writes: list[tuple[tuple[int, int], ...]] = []
-        """(offset, length) of the writes of each sync: where damage would hurt."""
+        """The (offset, length) of the writes of each sync, which is where damage would matter."""
 
     def write(self, offset: int, data: bytes) -> None:
         """Reads see the data at once, but a power cut may lose it until `sync`."""
@@ -45,9 +45,9 @@ class Inode:
         self.pending.append((size, None))
 
     def sync(self) -> None:
-        """Everything written so far is on the platter."""
+        """Makes everything written so far durable."""
         durable = self.durable
-        writes = []
+        writes: list[tuple[int, int]] = []
         for offset, data in self.pending:
             if data is None:
                 _resize(durable, offset)
@@ -78,20 +78,23 @@ class Inode:
 
 
 def _survival(rng: Random) -> Callable[[], bool]:
-    """Which sectors survive: all, none, the first so many, or each by chance."""
+    """Returns a function that decides, sector by sector, whether an unsynced write survives.
+
+    The policy is drawn once: all sectors, none, the first few, or each by chance.
+    """
     kind = rng.randrange(8)
     if kind < 2:
         return lambda: False
     if kind == 2:
         return lambda: True
     if kind < 5:
-        left = [rng.randrange(6)]
+        remaining = [rng.randrange(6)]
 
-        def first() -> bool:
-            left[0] -= 1
-            return left[0] >= 0
+        def keep_first_few() -> bool:
+            remaining[0] -= 1
+            return remaining[0] >= 0
 
-        return first
+        return keep_first_few
     return lambda: rng.random() < 0.5
 
 
@@ -124,7 +127,7 @@ class SimFile:
         self.inode.write(offset, bytes(data))
 
     def write_synced(self, offset: int, data: bytes) -> None:
-        """Writes and makes durable; as the log syncs all that it writes, the whole file may be."""
+        """Writes and syncs. Syncing the whole file is fine, since the log syncs all that it writes."""
         self.write_at(offset, data)
         self.sync()
 
@@ -133,16 +136,16 @@ class SimFile:
         return bytes(self.inode.data[offset : offset + count])
 
     def sync(self) -> None:
-        """Makes durable what was written. After a failure the next one finds nothing left to do."""
+        """Makes the written data durable. After a failed sync, the next one finds nothing left to write."""
         self._disk.check_sync(self._name, self.inode)
         self.inode.sync()
 
     def truncate(self, size: int) -> None:
-        """Cuts or extends with zeros."""
+        """Shrinks the file, or extends it with zeros."""
         self.inode.resize(size)
 
     def preallocate(self, size: int) -> None:
-        """Makes room up to `size`."""
+        """Extends the file to `size` if it is smaller."""
         self._disk.check_write(self._name)
         if size > len(self.inode.data):
             self.inode.resize(size)
@@ -177,7 +180,7 @@ class SimFiles:
         self._names: dict[str, Inode] = {}
         self._durable_names: dict[str, Inode] = {}
         self._pending_names: list[dict[str, Inode | None]] = []
-        """Changes of names that no directory sync has made durable; None: the name goes."""
+        """The name changes that no directory sync has made durable yet. None removes the name."""
         self._directories: dict[str, None] = {}
         self._locks: dict[str, None] = {}
         self.full = False
@@ -187,9 +190,9 @@ class SimFiles:
         self.sync_fails = 0
         """The number of upcoming syncs that fail with EIO and lose their data."""
         self.dying = False
-        """The power goes at the next sync."""
+        """Whether the next sync raises PowerCut."""
         self.failure = ""
-        """The mark of what failed last."""
+        """The coverage mark for the most recent injected failure."""
 
     # The storage's interface.
 
@@ -201,15 +204,17 @@ class SimFiles:
             name = _parent(name)
 
     def listdir(self, path: Path) -> list[str]:
-        """The names in a directory, sorted."""
+        """Returns the names in a directory, sorted."""
         name = str(path)
         if name not in self._directories:
             raise _missing(name)
-        found = dict.fromkeys(other for other in [*self._names, *self._directories] if _parent(other) == name)
-        return sorted(_base(other) for other in found)
+        children = dict.fromkeys(
+            other for other in [*self._names, *self._directories] if _parent(other) == name
+        )
+        return sorted(_base(other) for other in children)
 
     def exists(self, path: Path) -> bool:
-        """Whether there is a file or a directory."""
+        """Returns whether a file or directory exists at the path."""
         name = str(path)
         return name in self._names or name in self._directories
 
@@ -218,7 +223,10 @@ class SimFiles:
         return bytes(self._inode(str(path)).data)
 
     def open(self, path: Path, create: bool = False) -> File:
-        """A file to read and write; FileNotFoundError unless it is there or `create`."""
+        """Opens a file for reading and writing.
+
+        Raises FileNotFoundError if it is missing, unless `create`.
+        """
         name = str(path)
         if create and name not in self._names:
             self.check_write(name)
@@ -229,14 +237,14 @@ class SimFiles:
         return SimFile(self, name, self._inode(name))
 
     def rename(self, old: Path, new: Path) -> None:
-        """Replaces what had the new name."""
+        """Renames a file, replacing any file that has the new name."""
         source, target = str(old), str(new)
         inode = self._names[target] = self._inode(source)
         del self._names[source]
         self._pending_names.append({target: inode, source: None})
 
     def remove(self, path: Path) -> None:
-        """FileNotFoundError if there is none."""
+        """Removes a file. Raises FileNotFoundError if there is none."""
         name = str(path)
         self._inode(name)
         del self._names[name]
@@ -262,17 +270,17 @@ class SimFiles:
         self._locks.clear()
 
     def sync_directory(self, path: Path) -> None:
-        """The names in it are durable."""
+        """Makes the name changes in a directory durable."""
         directory = str(path)
         if self.dying:
             raise PowerCut
-        rest = []
+        still_pending: list[dict[str, Inode | None]] = []
         for change in self._pending_names:
             if any(_parent(name) == directory for name in change):
                 self._keep(change)
             else:
-                rest.append(change)
-        self._pending_names = rest
+                still_pending.append(change)
+        self._pending_names = still_pending
 
     # Fault injection.
 
@@ -318,7 +326,7 @@ class SimFiles:
         self._locks.clear()
 
     def damageable(self, under: Path) -> list[tuple[str, Inode]]:
-        """Files below a directory that hold something synced, by name."""
+        """Returns the (name, inode) of the files below a directory that have synced data, sorted by name."""
         prefix = f"{under}/"
         return [
             (name, self._names[name])

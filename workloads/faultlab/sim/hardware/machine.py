@@ -23,15 +23,15 @@ class Node(Protocol):
     """A member's protocol and its host, the same as in a real process."""
 
     def received(self, peer: str, channel: int, payload: bytes) -> None:
-        """A frame from `peer`."""
+        """Handles a frame from `peer`."""
         ...
 
     def disconnected(self, peer: str) -> None:
-        """The link to `peer` is down."""
+        """Handles the loss of the link to `peer`."""
         ...
 
     def process_ended(self, peer: str) -> None:
-        """The process of `peer` is gone."""
+        """Handles the end of `peer`'s process."""
         ...
 
     def learned(self, peer: str, uuid: str) -> None:
@@ -83,23 +83,23 @@ class World(Protocol):
         ...
 
     def broke(self, process: "Process[Any]", error: BaseException) -> None:
-        """An exception that no process may raise, or one that ends it."""
+        """Handles an exception that escaped from a process's code, which ends the process."""
         ...
 
     def disk_failed(self, process: "Process[Any]", error: OSError) -> None:
-        """A disk job failed: the member has ended."""
+        """Handles a failed disk job, which ends the process."""
         ...
 
 
 class Machine(Generic[NodeT]):
-    """One of the run's machines."""
+    """A simulated machine, on which at most one process runs at a time."""
 
     def __init__(self, world: World, name: str, clock: MachineClock, rng: Random, latency_ns: int) -> None:
         self.world = world
         self.name = name
         self.clock = clock
         self.logical_clocks = LogicalClocks(name)
-        """They outlive its processes, as if each step were durable."""
+        """The machine's logical clocks. They outlive its processes, as if each step were durable."""
         self.files = SimFiles(rng)
         self.latency_ns = latency_ns
         """The mean duration of a disk job."""
@@ -107,6 +107,7 @@ class Machine(Generic[NodeT]):
         """The current slowdown factor of the disk."""
         self.process: Process[NodeT] | None = None
         self.lives = 0
+        """The number of processes that have been started on this machine."""
         self.paused = False
         self.backlog: list[tuple[Process[NodeT], Callable[..., object], tuple[Any, ...]]] = []
         self.held: dict[str, None] = {}
@@ -114,7 +115,7 @@ class Machine(Generic[NodeT]):
         self._rng = rng
 
     def job_ns(self) -> int:
-        """How long the next disk job takes."""
+        """Draws the duration of the next disk job."""
         return 1 + int(self.latency_ns * self.slowed * self._rng.uniform(0.4, 1.6))
 
     def pause(self) -> None:
@@ -159,10 +160,10 @@ class Process(Generic[NodeT]):
         self.life = machine.lives
         self.ended = False
         self.log_version = 1
-        """The version of its system's commands that its program knows."""
+        """The version of the system's commands that this process's program knows."""
         self.uuid = ""
         self.known: dict[str, str] = {}
-        """Other members' data, by id: the uuid under which it was first met."""
+        """The uuid with which each other member's data was first seen, by member id."""
         self.met: dict[Process[Any], None] = {}
         """Processes whose handshake was accepted."""
         self.peers = machine.world.transport.peers_of(self)
@@ -186,7 +187,7 @@ class Process(Generic[NodeT]):
         return self.machine.clock.monotonic_ns() / 1e9
 
     def call_soon(self, callback: Callable[..., object], *args: object) -> None:
-        """Schedules a callback after the current action, or after the turn if turns take time."""
+        """Schedules a callback after the current action, or `turn_ns` later if that is not 0."""
         self._soon.append((callback, args))
         if self._turn_ns and not self._turn_planned:
             self._turn_planned = True
@@ -210,13 +211,13 @@ class Process(Generic[NodeT]):
             if not self._turn_ns:
                 soon = self._soon
                 while soon and not self.ended:
-                    callback, its_args = soon.popleft()
-                    callback(*its_args)
+                    callback, callback_args = soon.popleft()
+                    callback(*callback_args)
         except Exception as error:
             machine.world.broke(self, error)
 
     def connection_lost(self, member_id: str) -> None:
-        """The process of another member has ended, and its kernel says so."""
+        """Tells the node that another member's process has ended, as that machine's kernel reports."""
         self.node.disconnected(member_id)
         self.node.process_ended(member_id)
 

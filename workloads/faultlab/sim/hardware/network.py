@@ -13,7 +13,7 @@ import msgspec
 from faultlab.sim.loop import Loop
 
 LinkFault = Callable[[int, int, bool], Iterable[int]]
-"""Given when a frame would arrive, its size and whether it may be repeated, returns when it does arrive."""
+"""Maps a frame's (arrival time, size, whether it may be duplicated) to its actual arrival times."""
 
 
 class NetworkOptions(msgspec.Struct, frozen=True, kw_only=True):
@@ -65,11 +65,11 @@ class Network:
         self._options = options
         self._channels: dict[tuple[str, str], Channel] = {}
         self.loss = options.loss
-        """The share of frames lost at the moment."""
+        """The share of frames that are currently lost."""
         self._orderly = not options.reorder and not options.duplicate
 
     def channel(self, source: str, target: str) -> Channel:
-        """The link from one machine to another; its mean delay is drawn when it is first asked for."""
+        """Returns the link from one machine to another. Its mean delay is drawn on first use."""
         channel = self._channels.get((source, target))
         if channel is None:
             spread = self._options.asymmetry
@@ -78,7 +78,7 @@ class Network:
         return channel
 
     def arrivals(self, channel: Channel, repeatable: bool) -> tuple[int, ...]:
-        """When a frame sent now arrives: never, once, or (if it may be repeated) twice."""
+        """Draws the arrival times of a frame sent now: none, one, or two if it is `repeatable`."""
         random = self._rng.random
         delay = channel.delay_ns * channel.slowed
         share = random()
@@ -98,7 +98,7 @@ class Network:
         if random() < (channel.loss or self.loss):
             return ()
         if random() < options.reorder:
-            # Takes a long way round, and neither waits for those before nor holds up those behind.
+            # A reordered frame neither waits for earlier frames nor delays later ones.
             arrival += int(delay * 10 * random())
         else:
             if arrival <= channel.last_arrival or arrival < channel.clogged_until:
@@ -109,7 +109,7 @@ class Network:
         return (arrival,)
 
     def hears(self, target: str, source: str) -> bool:
-        """Whether frames from `source` get through to `target` at the moment."""
+        """Returns whether frames from `source` currently get through to `target`."""
         channel = self._channels.get((source, target))
         return channel is None or not channel.cuts
 
@@ -120,17 +120,17 @@ class Network:
                 self.channel(source, target).cuts += 1
 
     def repair(self, grudge: Mapping[str, Iterable[str]]) -> None:
-        """Takes a cut back."""
+        """Undoes a `cut` with the same grudge."""
         for target in sorted(grudge):
             for source in sorted(grudge[target]):
                 self.channel(source, target).cuts -= 1
 
     def channels_of(self, machine: str) -> list[Channel]:
-        """The links to and from a machine that have been used."""
+        """Returns the links to and from a machine that have been used so far."""
         return [channel for ends, channel in self._channels.items() if machine in ends]
 
     def delay_ns(self, source: str, target: str) -> int:
-        """How long the next packet takes, if it gets through."""
+        """Draws the delay of one packet from `source` to `target`, ignoring faults."""
         return int(self.channel(source, target).delay_ns * self._rng.uniform(0.5, 1.5))
 
     def lose_as_usual(self) -> None:

@@ -25,15 +25,15 @@ class Connected(Protocol):
     recorder: Recorder
 
     def machine_of(self, member_id: str) -> Machine[Any]:
-        """The machine that a member runs on."""
+        """Returns the machine that a member runs on."""
         ...
 
     def request_sent(self, channel: int) -> None:
-        """A member has sent something that must not arrive twice."""
+        """Called when a member sends a request that must not arrive twice."""
         ...
 
     def admits(self, changed: Process[Any]) -> bool:
-        """Whether to accept a process whose id was known with other data."""
+        """Returns whether to accept a process whose id was known with other data."""
         ...
 
 
@@ -48,7 +48,7 @@ class SimLink:
         self.target = target
         """The target member's id."""
         self.machine: Machine[Any] = transport.world.machine_of(target)
-        """Where that member is, if it is anywhere."""
+        """The machine of the target member."""
         self.channel: Channel = transport.channel_between(process.machine, self.machine)
 
     @property
@@ -91,7 +91,7 @@ class SimPeers:
 
 
 class Transport:
-    """All connections of one world."""
+    """Carries the frames between all processes of one simulation."""
 
     def __init__(self, world: Connected) -> None:
         self.world = world
@@ -102,14 +102,14 @@ class Transport:
         """Whether frames advance the logical clocks, on which no member's behaviour depends."""
         self._frames = 0
         self._lost = 0
-        """The last of the frames that arrive nowhere, if they are under way."""
+        """Frames up to this number are dropped on arrival; see `lose_all`."""
 
     def peers_of(self, process: Process[Any]) -> SimPeers:
         """Creates the empty set of links that a new process starts with."""
         return SimPeers(self, process)
 
     def channel_between(self, source: Machine[Any], target: Machine[Any]) -> Channel:
-        """The network's link."""
+        """Returns the network's link from one machine to another."""
         return self._network.channel(source.name, target.name)
 
     def send(self, link: SimLink, channel: int, payload: bytes) -> None:
@@ -126,7 +126,10 @@ class Transport:
         repeatable = channel == FIRST_CHANNEL
         arrivals = self._network.arrivals(link.channel, repeatable)
         for fault in link.channel.faults:
-            arrivals = tuple(then for when in arrivals for then in fault(when, len(payload), repeatable))
+            disturbed: list[int] = []
+            for when in arrivals:
+                disturbed += fault(when, len(payload), repeatable)
+            arrivals = tuple(disturbed)
         if not arrivals:
             self._drop(link, number, channel)
         receiver = link.machine.process
@@ -158,7 +161,7 @@ class Transport:
         ):
             self._drop(link, number, channel)
             return
-        # A sender that has been met can be answered even if it is in no configuration.
+        # A sender whose handshake was accepted can be answered, even if it is in no configuration.
         receiver.peers.ensure_link(sender.id)
         machine = link.machine
         clocks = machine.logical_clocks
@@ -172,9 +175,12 @@ class Transport:
         receiver.enter(receiver.node.received, sender.id, channel, payload)
 
     def _introduced(self, sender: Process[Any], receiver: Process[Any]) -> bool:
-        """The handshake: an id's data under another uuid than before is refused."""
-        known = receiver.known.setdefault(sender.id, sender.uuid)
-        if known != sender.uuid and not self.world.admits(sender):
+        """Performs the handshake, and returns whether it is accepted.
+
+        A sender whose data has a different uuid than before is refused, unless the simulation admits it.
+        """
+        known_uuid = receiver.known.setdefault(sender.id, sender.uuid)
+        if known_uuid != sender.uuid and not self.world.admits(sender):
             return False
         receiver.met[sender] = None
         receiver.peers.ensure_link(sender.id)

@@ -31,7 +31,10 @@ class Client:
         return [rng.choice(members)]
 
     def accepts(self, result: Result, results: Mapping[str, Result]) -> bool:
-        """Decides whether to believe `result`, given the results so far by member, which include it."""
+        """Returns whether to believe `result`.
+
+        `results` has all results so far by member, including this one.
+        """
         del result, results
         return True
 
@@ -60,6 +63,8 @@ class _Operation:
 
 
 class _Slot(NamedTuple):
+    """The destination of one member's reply to one operation."""
+
     pool: "ClientPool"
     operation: _Operation
     member: str
@@ -67,8 +72,10 @@ class _Slot(NamedTuple):
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Sends the reply to the client over the simulated network."""
         del member, term
-        world = self.pool.world
-        world.loop.after(world.network.delay_ns(self.member, "clients"), self.pool.answered, self, result)
+        simulation = self.pool.world
+        simulation.loop.after(
+            simulation.network.delay_ns(self.member, "clients"), self.pool.answered, self, result
+        )
 
 
 class ClientPool:
@@ -119,21 +126,27 @@ class ClientPool:
             self._complete(operation, "no convincing answer" if operation.results else _shown(result))
 
     def _ask(self, client: int) -> None:
+        """Sends a client's next request, or makes the client idle once the limit is reached."""
         if self.operations >= self.limit:
             self._idle.append(client)
             return
         self.operations += 1
-        world, behaviour = self.world, self._clients[client]
+        simulation, behaviour = self.world, self._clients[client]
         args = behaviour.draw(self._rng, self.operations, self._last.get(client))
-        roles = world.system.commands[args[0].decode().upper()].roles
-        targets = behaviour.targets(self._rng, [name for role in roles for name in world.options.group[role]])
-        operation = _Operation(client, args, world.observer.requested(client, args), len(targets))
+        roles = simulation.system.commands[args[0].decode().upper()].roles
+        candidates: list[str] = []
+        for role in roles:
+            candidates += simulation.options.group[role]
+        targets = behaviour.targets(self._rng, candidates)
+        operation = _Operation(client, args, simulation.observer.requested(client, args), len(targets))
         for name in targets:
-            world.recorder.note("invoke", name, number=client, text=_shown(b" ".join(args)))
-            world.loop.after(
-                world.network.delay_ns("clients", name), self._arrive, _Slot(self, operation, name)
+            simulation.recorder.note("invoke", name, number=client, text=_shown(b" ".join(args)))
+            simulation.loop.after(
+                simulation.network.delay_ns("clients", name), self._arrive, _Slot(self, operation, name)
             )
-        world.loop.after(world.options.clients.timeout_ns, self._complete, operation, "no answer in time")
+        simulation.loop.after(
+            simulation.options.clients.timeout_ns, self._complete, operation, "no answer in time"
+        )
 
     def _arrive(self, slot: _Slot) -> None:
         process = self.world.machines[slot.member].process

@@ -79,7 +79,7 @@ class Observer:
         """Called for each successful operation."""
 
     def asked(self) -> Any:
-        """The short form of `requested`."""
+        """Called by `requested`, for observers that need neither the client nor the request."""
 
     def answered(self, member: str, request: list[bytes], result: Result, remembered: Any) -> None:
         """Called for each member's reply except errors and status lines such as `+OK`."""
@@ -88,10 +88,10 @@ class Observer:
         """Called last: faults are healed, clients have stopped, and no member writes any more."""
 
     def heard(self, member: str, message: Message) -> None:
-        """The earlier name of `on_receive`."""
+        """The earlier name of `on_receive`, kept for observers that override it."""
 
     def said(self, member: str, ready: Ready) -> None:
-        """The earlier name of `on_send`."""
+        """The earlier name of `on_send`, kept for observers that override it."""
 
 
 class Watched:
@@ -115,8 +115,8 @@ class Watched:
 
 
 def in_words(message: Any) -> str:
-    """A message by its kind and fields: `Promise ballot 3 proposer-1, accepted none, value 'x'`."""
-    fields = list(msgspec.structs.asdict(message).items())[2:]  # but for sender and receiver
+    """Formats a message by its kind and fields: `Promise ballot 3 proposer-1, accepted none, value 'x'`."""
+    fields = list(msgspec.structs.asdict(message).items())[2:]  # skips sender and receiver
     details = ", ".join(f"{name} {_plain(value)}" for name, value in fields)
     return f"{type(message).__name__} {details}".strip()
 

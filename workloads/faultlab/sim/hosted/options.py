@@ -1,6 +1,6 @@
-"""How one run is set up, and its faults: all drawn from the seed.
+"""The options and the fault plan of one run, both drawn from the seed.
 
-Times are chosen around a tick, by which protocols measure timeouts.
+Times are chosen relative to a tick, the unit in which protocols measure timeouts.
 """
 
 from collections.abc import Mapping, Sequence
@@ -40,11 +40,11 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     drift: float = 0.02
     clients: ClientOptions = ClientOptions()
     chaos_ns: int = 3_000 * MS
-    """How long faults are started."""
+    """The duration of the phase in which faults start."""
     recovery_ns: int = 3_000 * MS
-    """How long after that until clients must be answered."""
+    """The time after the chaos phase within which clients must get a reply."""
     faults: dict[str, float] = {}
-    """The mean number of faults of each kind. `crash at NAME` is a crash at a moment of the protocol."""
+    """The mean number of faults of each kind. `crash at NAME` is a crash at the protocol's failpoint NAME."""
     quiet_ns: int = 1_000 * MS
     """How long no member must write before the run counts as calm."""
     settings: dict[str, Any] = {}
@@ -52,27 +52,31 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     member_rules: dict[str, str] = {}
     """The rules that single members break, by member."""
     moment_roles: dict[str, list[str]] = {}
-    """The roles that reach a moment, if only some do; a crash at it is aimed at those."""
+    """The roles that reach each failpoint, if only some do. A crash at the failpoint targets those."""
 
     @property
     def group(self) -> Mapping[str, tuple[str, ...]]:
         """The members' names by role."""
-        return {
-            role: tuple(f"{role}-{number}" for number in range(count)) for role, count in self.roles.items()
-        }
+        group: dict[str, tuple[str, ...]] = {}
+        for role, count in self.roles.items():
+            group[role] = tuple(f"{role}-{number}" for number in range(count))
+        return group
 
     @property
     def names(self) -> tuple[str, ...]:
-        """All members."""
-        return tuple(name for names in self.group.values() for name in names)
+        """The names of all members."""
+        names: list[str] = []
+        for role_members in self.group.values():
+            names += role_members
+        return tuple(names)
 
 
 _FAULTS = {"crash": 4, "power": 6, "powerAll": 1.5, "pause": 4, "cut": 6, "clog": 3, "loss": 1, "slow": 2}
-"""The mean number in a run of middling intensity."""
+"""The mean number of faults of each kind in a run of medium intensity."""
 
 
 def draw_options(rng: Random, roles: Mapping[str, Sequence[int]]) -> Options:
-    """The options of a seed, from its stream `options`; `roles`: how many members each may have."""
+    """Draws a seed's options from its stream `options`. `roles` has the possible member counts by role."""
     intensity = rng.choice((0.3, 1.0, 2.0))
     return Options(
         roles={role: rng.choice(counts) for role, counts in roles.items()},
@@ -89,15 +93,15 @@ def draw_options(rng: Random, roles: Mapping[str, Sequence[int]]) -> Options:
 
 
 def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
-    """The faults of a seed, from its stream `plan`, in the order of time."""
+    """Draws a seed's faults from its stream `plan`, sorted by time."""
     drafts: list[Action] = []
     for kind, mean in options.faults.items():
-        left = rng.expovariate(1)
-        while left < mean:  # The count is Poisson distributed.
+        elapsed = rng.expovariate(1)
+        while elapsed < mean:  # The count is Poisson distributed.
             drafts.append(_draw(rng, kind, options))
-            left += rng.expovariate(1)
+            elapsed += rng.expovariate(1)
     drafts.sort(key=lambda action: action.at_ns)
-    return tuple(msgspec.structs.replace(action, id=place) for place, action in enumerate(drafts))
+    return tuple(msgspec.structs.replace(action, id=index) for index, action in enumerate(drafts))
 
 
 def _draw(rng: Random, kind: str, options: Options) -> Action:
@@ -119,11 +123,14 @@ def _draw(rng: Random, kind: str, options: Options) -> Action:
     elif kind.startswith(CRASH_AT):
         changes = {"kind": "crash", "detail": kind.removeprefix(CRASH_AT)}
         roles = options.moment_roles.get(changes["detail"], ())
-        if reaching := [name for role in roles for name in options.group[role]]:
+        reaching: list[str] = []
+        for role in roles:
+            reaching += options.group[role]
+        if reaching:
             changes["target"] = rng.choice(reaching)
     action = Action(
         id=0,
-        # Much is decided in the first moments, above all who has to remember what.
+        # Faults are skewed towards the start, when much is decided, above all who has to remember what.
         at_ns=int(options.chaos_ns * rng.random() ** (6 if kind == "powerAll" else rng.choice((1, 5)))),
         kind=kind,
         target=rng.choice(names),

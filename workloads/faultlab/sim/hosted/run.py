@@ -1,4 +1,4 @@
-"""One seed, one run of a hosted system: chaos first, then calm, in which clients must be answered."""
+"""Runs one seed of a hosted system: first faults, then a recovery in which clients must get replies."""
 
 import math
 from collections import Counter
@@ -39,7 +39,7 @@ class Simulated(NamedTuple):
     observer: type[Observer]
     """Checks the invariants."""
     marks: Mapping[str, str]
-    """The situations that many seeds must have been in, and what each means."""
+    """The coverage marks that a campaign of many seeds must reach, and what each means."""
     roles: Mapping[str, Sequence[int]]
     """How many members each role may have."""
     draw: Draw | None = None
@@ -54,7 +54,7 @@ class Simulated(NamedTuple):
 
 
 class _Faults(Faults):
-    """Adds crashes that wait for a moment of the protocol."""
+    """Adds crashes that wait for a failpoint of the protocol."""
 
     _world: HostedWorld
 
@@ -96,36 +96,36 @@ def _run(
     trace: Trace | None,
 ) -> SimulationOutcome:
     marks = {**simulated.marks, **_HOST_MARKS}
-    world = HostedWorld(
+    simulation = HostedWorld(
         simulated.system, simulated.observer, marks, Streams(seed), options, rule, trace, simulated.fakes
     )
     clients = [
-        StatelessClient(simulated.draw) if simulated.draw else simulated.client(world.settings)
+        StatelessClient(simulated.draw) if simulated.draw else simulated.client(simulation.settings)
         for _ in range(options.clients.count)
     ]
-    pool = ClientPool(world, clients)
-    faults = _Faults(world, plan)
+    pool = ClientPool(simulation, clients)
+    faults = _Faults(simulation, plan)
 
     def start() -> None:
         for name in options.names:
-            world.start(name)
+            simulation.start(name)
         pool.start()
 
-    after_chaos: list[Callable[[], None]] = [partial(_recover, world, faults, pool)]
+    after_chaos: list[Callable[[], None]] = [partial(_recover, simulation, faults, pool)]
     if simulated.observer.calm is not Observer.calm:
-        after_chaos.append(partial(_settle, world, pool))
+        after_chaos.append(partial(_settle, simulation, pool))
     return run_phases(
-        world,
+        simulation,
         start=start,
         chaos_ns=options.chaos_ns,
         after_chaos=after_chaos,
-        violation=lambda: world.violation,
+        violation=lambda: simulation.violation,
         operations=lambda: pool.operations,
     )
 
 
 def _recover(world: HostedWorld, faults: Faults, pool: ClientPool) -> None:
-    """Heals all faults; clients must then get an answer."""
+    """Heals all faults, and reports a liveness violation unless a client then gets a reply."""
     faults.end_all()
     world.network.heal()
     for name, machine in world.machines.items():
@@ -150,10 +150,10 @@ def _settle(world: HostedWorld, pool: ClientPool) -> None:
     world.last_write_ns = world.loop.now
     limit_ns = _MAX_QUIET_PERIODS * world.options.quiet_ns
     deadline = world.loop.now + limit_ns
-    served = world.server_writes()
+    server_writes = world.server_writes()
     while world.violation is None:
-        if (latest := world.server_writes()) != served:
-            served, world.last_write_ns = latest, world.loop.now
+        if (latest := world.server_writes()) != server_writes:
+            server_writes, world.last_write_ns = latest, world.loop.now
         quiet_at = world.last_write_ns + world.options.quiet_ns
         if world.loop.now >= quiet_at:
             world.observer.calm(world.final_states())
@@ -165,8 +165,8 @@ def _settle(world: HostedWorld, pool: ClientPool) -> None:
 
 
 def _draw_options(simulated: Simulated, rng: Random, rule: str | None, fixed: Mapping[str, Any]) -> Options:
-    """Draws until members and settings fit each other, `rule` and `fixed`; raises ValueError if none do."""
-    crashes = {CRASH_AT + moment: 4.0 for moment in simulated.system.moments}
+    """Draws options until members and settings fit each other, `rule` and `fixed`. Raises ValueError."""
+    crashes = {CRASH_AT + failpoint: 4.0 for failpoint in simulated.system.moments}
     problems: Counter[str] = Counter()
     for _ in range(_MAX_DRAWS):
         options = draw_options(rng, simulated.roles)
@@ -248,4 +248,4 @@ def formatter_of(system: HostedSystem, states: Mapping[str, str], routine: type[
 
 
 speech_of = formatter_of
-"""The earlier name."""
+"""The earlier name of `formatter_of`."""

@@ -28,7 +28,7 @@ _MOST_TICKS = 5
 
 
 class _Watch(Watch):
-    """Also writes each event to the trace."""
+    """A member's watch that also writes each event to the trace."""
 
     def __init__(self, role: str, process: Process[HostedNode], recorder: Recorder) -> None:
         machine = process.machine
@@ -70,7 +70,7 @@ class _Idle(ProtocolRole[Any]):
 
 
 class HostedWorld(World[HostedNode]):
-    """One group."""
+    """Simulates one group of members that run a hosted protocol."""
 
     def __init__(
         self,
@@ -83,7 +83,10 @@ class HostedWorld(World[HostedNode]):
         trace: Trace | None,
         fakes: Mapping[str, Callable[[], Fake]],
     ) -> None:
-        """`rule` is broken by all members, or as `RULE@MEMBER,...` by some. Raises ValueError."""
+        """Sets up the machines. Raises ValueError for bad settings or an unknown member.
+
+        All members break `rule`, or only some if it is given as `RULE@MEMBER,...`.
+        """
         super().__init__(
             streams,
             options.names,
@@ -98,13 +101,15 @@ class HostedWorld(World[HostedNode]):
         self.system, self.options = system, options
         self.settings = system.parse_settings(options.settings, options.group)
         self._rules = options.member_rules | rules_by_member(rule, options.names)
-        self.roles = {name: role for role, names in options.group.items() for name in names}
+        self.roles: dict[str, str] = {}
+        for role, names in options.group.items():
+            self.roles |= dict.fromkeys(names, role)
         self.observer = observer(self.violated, self.marks.reach, self.roles)
         self.observer.configured(self.settings, self._rules)
         self.violation: str | None = None
         self.last_write_ns = 0
         self.traps: dict[tuple[str, str], Callable[[], None]] = {}
-        """Faults that wait for a moment, by member and moment."""
+        """The faults that wait for a failpoint, by (member, failpoint)."""
         self.protocols: dict[str, Any] = {}
         """The protocol of each member's latest process, to read its state from."""
         self._fakes = {name: fakes[role]() for name, role in self.roles.items() if role in system.drivers}
@@ -147,7 +152,7 @@ class HostedWorld(World[HostedNode]):
             process.disk,
             process.peers,
             call=FakeCalls(self, self._fakes, process).start,
-            on_moment=lambda moment: self._reach(process, moment),
+            on_moment=lambda failpoint: self._reach(process, failpoint),
             on_broken=lambda error: self.broke(process, error),
         )
         process.node = HostedNode(self.system, context, protocol, storage, host, watch)
@@ -187,14 +192,14 @@ class HostedWorld(World[HostedNode]):
         self.loop.stopped = True
 
     def admits(self, changed: Process[Any]) -> bool:
-        """Admits every process, because no durable data is lost in this world."""
+        """Admits every process, because no durable data is lost in this simulation."""
         return changed is not None
 
     def _reach(self, process: Process[HostedNode], moment: str) -> None:
-        strike = self.traps.pop((process.id, moment), None)
-        if strike is not None:
+        trap = self.traps.pop((process.id, moment), None)
+        if trap is not None:
             self.recorder.note("told", process.id, text=f"{process.id} reaches the moment {moment}")
-            strike()
+            trap()
             process.node.stop()
 
     @staticmethod
