@@ -5,25 +5,25 @@ from typing import Self
 
 
 class OperatorError(Exception):
-    """Root of what the operator raises; the message names the thing, what was expected, what to do."""
+    """The base of the operator's errors. A message names the thing, what was expected, and what to do."""
 
 
 class KubeError(OperatorError):
-    """The API server refused or could not be asked."""
+    """The API server refused a request, or could not be reached."""
 
     def __init__(
         self, status: int, reason: str, message: str, causes: Mapping[str, str] | None = None
     ) -> None:
         super().__init__(message)
         self.status = status
-        """HTTP status; 0 if there was no answer."""
+        """The HTTP status, or 0 if there was no response."""
         self.reason = reason
         self.causes = dict(causes or {})
-        """The messages in the answer's `details.causes`, by their reason."""
+        """The messages in the response's `details.causes`, by their reason."""
 
     @property
     def server_message(self) -> str:
-        """The API server's own words, without the request that they are about."""
+        """The API server's own message, without the prefix that names the request."""
         return str(self).partition(f": {self.status} {self.reason}: ")[2] or str(self)
 
 
@@ -32,27 +32,27 @@ class NotFound(KubeError):
 
 
 class Conflict(KubeError):
-    """It exists already, or was changed by somebody else meanwhile."""
+    """The object already exists, or somebody else changed it in the meantime."""
 
 
 class Refused(KubeError):
-    """The API server holds the object to be wrong (400, 403, 422)."""
+    """The API server rejected the request as invalid or forbidden (400, 403, 405, 422)."""
 
 
 class Unavailable(KubeError):
-    """No answer, or one that says to come again later (429, 5xx) or with another token (401)."""
+    """There was no response, or the response says to retry later (429, 5xx) or with a new token (401)."""
 
 
 class LeadershipLost(OperatorError):
-    """This process does not lead, or not for long any more: it must not act."""
+    """This process is not the leader, or its lock is about to expire, so it must not act."""
 
 
 class SecretUnusable(OperatorError):
-    """The agents' Secret is there but has no usable key; the message says what to do."""
+    """A Secret that should contain a shared key exists, but cannot be used. The message says what to do."""
 
 
 class BadSpec(OperatorError):
-    """A spec that its CRD lets through but that cannot be done; the message says what to write."""
+    """A spec that passes its CRD's validation but cannot be carried out. The message says what to write."""
 
 
 class MemberUnreachable(OperatorError):
@@ -75,11 +75,11 @@ class BadSetting(OperatorError):
 
 
 class StorageError(OperatorError):
-    """A file of a run cannot be kept: the disk is full, or the file would be longer than it may be."""
+    """A run's file cannot be stored: the disk is full, or the file would exceed its size limit."""
 
     @classmethod
     def after(cls, error: OSError, what: str) -> Self:
-        """`what` did not work, why, and what to do."""
-        why = error.strerror or type(error).__name__
+        """Returns an error whose message says what failed, the system's reason, and what to do."""
+        reason = error.strerror or type(error).__name__
         advice = "give the operator's data directory more room, or lower FAULTLAB_KEEP_BYTES"
-        return cls(f"{what}: {why}; {advice}")
+        return cls(f"{what}: {reason}; {advice}")

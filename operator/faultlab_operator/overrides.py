@@ -38,13 +38,13 @@ OF_A_SCENARIO: Final = frozenset(
         "seed",
     }
 )
-"""Prefixes of paths relative to the scenario's spec; every other is of the system under load."""
+"""The fields of a scenario's spec. A path that starts with any other name refers to the system under load."""
 PREVENT_NOTHING: Final = frozenset(
     {"title", "description", "expect", "abortWhen", "cleanup", "timeout", "checkTimeout", "seed"}
     | {"auditTimeout", "alternatives", "unpreventable", "invocation", "diagnostics"}
     | {"minimumOperationsPerFault"}
 )
-"""Fields that change neither systems, load nor faults."""
+"""Fields that change neither systems, load nor faults, and so cannot prevent an anomaly."""
 ENV: Final = "env"
 """The prefix of a variable of the scenario's own containers."""
 MAX_PREVENTED_BY: Final = 256
@@ -56,12 +56,11 @@ EXAMPLE: Final = "write for example --set preVote=false, --set load.users=50 or 
 def vary(
     scenario: Document, settings: Sequence[str], check: Callable[[Document, str], None] = lambda *_: None
 ) -> Document:
-    """The scenario with each `FIELD=VALUE` in its place, values as YAML has them. The one given is not
-    changed.
+    """Returns a copy of the scenario with each `FIELD=VALUE` setting applied. Values are parsed as YAML.
 
-    A path goes by names and, in lists, by positions from 0. Whether there is such a field is the API server's
-    to say. Raises InputError where the path leads nowhere. `check` gets the scenario after each setting, and
-    the words that name that setting.
+    A path consists of field names and, in lists, of indexes from 0. The API server decides later whether such
+    a field exists. Raises InputError if a path cannot be followed. `check` is called after each setting, with
+    the scenario so far and a label that names the setting.
     """
     varied = copy.deepcopy(scenario)
     causes = []
@@ -93,7 +92,7 @@ def vary(
 
 
 def _value(path: str, text: str) -> Any:
-    """The text as YAML. Prose and variables are literal unless quoted: `Disk: full #2` is a title."""
+    """Parses the text as YAML. Prose and variables stay literal unless quoted: `Disk: full #2` is a title."""
     is_variable = path.startswith(
         ("load.locustfile.env.", "load.client.env.", "load.locustfile.settings.", f"{ENV}.")
     )
@@ -108,45 +107,48 @@ def _value(path: str, text: str) -> Any:
 
 
 def _child(parent: Document, name: str) -> Any:
-    """The field's value; a missing or null field becomes an empty mapping."""
+    """Returns the field's value, after setting a missing or null field to an empty mapping."""
     if parent.get(name) is None:
         parent[name] = {}
     return parent[name]
 
 
 def entries_of(spec: Document, field: str) -> list[Document]:
-    """Returns the objects of a list. What else is written there, the API server refuses later."""
-    found = spec.get(field)
-    return [each for each in found if isinstance(each, dict)] if isinstance(found, list) else []
+    """Returns the mappings in a list field. Other values are skipped: the API server refuses them later."""
+    value = spec.get(field)
+    return [entry for entry in value if isinstance(entry, dict)] if isinstance(value, list) else []
 
 
 def effective(spec: Document) -> Document:
-    """Returns a copy with defaults filled in if the spec is valid: setting a default changes nothing."""
+    """Returns a copy of a scenario's spec, with the defaults filled in if the spec is valid.
+
+    Comparing such copies shows that setting a field to its default changes nothing.
+    """
     from faultlab_operator.kinds import KINDS  # Slow to import, and only --set needs it.
     from faultlab_operator.scenario.manifests import with_defaults
 
     try:
-        whole = with_defaults("Scenario", spec)
-        for part in (*whole["systems"], *(entry["fault"] for entry in whole["timeline"])):
-            if part["kind"] in KINDS:
-                part["spec"] = with_defaults(part["kind"], part["spec"])
+        full_spec = with_defaults("Scenario", spec)
+        for manifest in (*full_spec["systems"], *(entry["fault"] for entry in full_spec["timeline"])):
+            if manifest["kind"] in KINDS:
+                manifest["spec"] = with_defaults(manifest["kind"], manifest["spec"])
     except ValueError:
-        whole = spec
-    return copy.deepcopy(whole)
+        full_spec = spec
+    return copy.deepcopy(full_spec)
 
 
 def _system_under_load(spec: Document, setting: str) -> Document:
     """Returns the spec of the system under load; without a load, that of the scenario's only system."""
     systems = entries_of(spec, "systems")
-    if wanted := (spec.get("load") or {}).get("system"):
+    if reference := (spec.get("load") or {}).get("system"):
         systems = [
             system
             for system in systems
-            if system.get("kind") == wanted.get("kind")
-            and (system.get("metadata") or {}).get("name") == wanted.get("name")
+            if system.get("kind") == reference.get("kind")
+            and (system.get("metadata") or {}).get("name") == reference.get("name")
         ]
     else:
-        systems = [each for each in systems if str(each.get("apiVersion", GROUP)).startswith(GROUP)]
+        systems = [system for system in systems if str(system.get("apiVersion", GROUP)).startswith(GROUP)]
     if len(systems) > 1:
         raise InputError(
             f"--set {setting!r}: the scenario has several systems; say which, as in systems.0.spec.{setting}"
@@ -155,23 +157,26 @@ def _system_under_load(spec: Document, setting: str) -> Document:
         raise InputError(
             f"--set {setting!r} is for the system under load, and the scenario creates none: {EXAMPLE}"
         )
-    found: Document = _child(systems[0], "spec")
-    return found
+    system_spec: Document = _child(systems[0], "spec")
+    return system_spec
 
 
 def _set_variable(spec: Document, name: str, value: str | None, setting: str) -> None:
-    """Sets it in each container that has it. A new variable would hide a misspelt name."""
+    """Sets an environment variable in every container that already has it.
+
+    Raises InputError if no container has it, because adding a variable would hide a misspelt name.
+    """
     variables = [variable for variable in _variables(spec) if "value" in variable]
-    named = [variable for variable in variables if variable.get("name") == name]
-    if not named:
+    matching = [variable for variable in variables if variable.get("name") == name]
+    if not matching:
         known = ", ".join(sorted({str(variable.get("name")) for variable in variables})) or "none"
         raise InputError(f"--set {setting!r}: no container in systems has this variable; they have {known}")
-    for variable in named:
+    for variable in matching:
         variable["value"] = value or ""
 
 
 def _variables(spec: Document) -> Iterator[Document]:
-    """The `env` entries of all containers of the scenario's workloads."""
+    """Yields the `env` entries of all containers of the scenario's workloads."""
     for system in entries_of(spec, "systems"):
         pod: Any = system
         for field in ("spec", "template", "spec"):
@@ -182,16 +187,18 @@ def _variables(spec: Document) -> Iterator[Document]:
 
 
 def _put(place: Any, names: Sequence[str], value: Any, text: str, setting: str) -> None:
-    """Sets a value. A string stays a string, even if YAML would read the new value as another type: off,
-    1.25."""
-    *way, last = names
-    for name in way:
+    """Sets the field at the path `names` to `value`, which is `text` parsed as YAML.
+
+    A field that holds a string gets `text` if YAML read a boolean or a number, as in `off` or `1.25`.
+    """
+    *parents, last = names
+    for name in parents:
         place = place[_index(place, name, setting)] if isinstance(place, list) else _child(place, name)
         if not isinstance(place, dict | list):
             raise InputError(f"--set {setting!r}: {name} is a value and has no fields: {EXAMPLE}")
-    where: Any = _index(place, last, setting) if isinstance(place, list) else last
-    stood = place[where] if isinstance(place, list) else place.get(where)
-    place[where] = text if isinstance(stood, str) and isinstance(value, bool | int | float) else value
+    key: Any = _index(place, last, setting) if isinstance(place, list) else last
+    old_value = place[key] if isinstance(place, list) else place.get(key)
+    place[key] = text if isinstance(old_value, str) and isinstance(value, bool | int | float) else value
 
 
 def _index(entries: list[Any], name: str, setting: str) -> int:

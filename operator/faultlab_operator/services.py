@@ -19,12 +19,12 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Services:
-    """One operator process' shared parts; made in `main`, closed there."""
+    """The shared components of one operator process. `Operator.run` creates and closes them."""
 
     settings: Settings
     clock: Clock
     cache: Cache
-    """The lab's own kinds, and Namespaces, StatefulSets and Pods (the lab's own)."""
+    """The lab's custom resources, all Namespaces, and the StatefulSets and Pods that concern the lab."""
     kube: "KubeClient"
     members: "MembersHub"
     loads: "LoadsHub"
@@ -35,7 +35,8 @@ class Services:
     key: Callable[[], str] = str
     """Returns the key that operator and agents share; empty until it is known."""
     traffic_rankings: dict[Key, Callable[[], list[str]]] = field(default_factory=dict)
-    """For each system whose traffic a run measures: returns the busy members, the busiest first."""
+    """Functions that list a system's busy members, busiest first, for the systems whose traffic is measured.
+    """
 
     async def announce(self, key: Key, news: tuple[str, str, str], *, uid: str) -> None:
         """Posts an Event (kind, reason, message) about the object with this uid, unless it is gone."""

@@ -62,15 +62,15 @@ _HOMES = {
     "scenario.resource": ("Scenario", "ScenarioSpec", "ScenarioStatus"),
     "systems.raft.resource": ("RaftCluster", "RaftClusterSpec", "RaftClusterStatus"),
 }
-_HOME_OF = {name: home for home, names in _HOMES.items() for name in names}
 
 
 def __getattr__(name: str) -> Any:
-    if name not in _HOME_OF:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    found = getattr(import_module(f"faultlab_operator.{_HOME_OF[name]}"), name)
-    globals()[name] = found
-    return found
+    for module, names in _HOMES.items():
+        if name in names:
+            value = getattr(import_module(f"faultlab_operator.{module}"), name)
+            globals()[name] = value
+            return value
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
 def __dir__() -> list[str]:

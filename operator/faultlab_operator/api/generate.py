@@ -22,7 +22,7 @@ HEADER: Final = "# Generated from faultlab_operator.api by `make generate`; chan
 
 
 def crd(kind: type[Resource]) -> dict[str, Any]:
-    """The CustomResourceDefinition of one kind."""
+    """Returns the CustomResourceDefinition of one kind."""
     singular = kind.kind_name.lower()
     version: dict[str, Any] = {
         "name": VERSION,
@@ -58,7 +58,7 @@ def crd(kind: type[Resource]) -> dict[str, Any]:
 
 
 def render() -> dict[str, str]:
-    """File name -> content, for every kind."""
+    """Returns the YAML text of every kind's CRD, by file name."""
     return {
         f"{kind.plural}.yaml": HEADER + yaml.dump(crd(kind), Dumper=_Plain, sort_keys=False, width=100)
         for kind in KINDS.values()
@@ -66,7 +66,7 @@ def render() -> dict[str, str]:
 
 
 class _Plain(yaml.SafeDumper):
-    """Writes what occurs twice twice: anchors are hard to read, and some tools do not know them."""
+    """Writes repeated values in full, because YAML anchors are hard to read and some tools lack them."""
 
     def ignore_aliases(self, _data: Any) -> bool:
         return True
@@ -102,6 +102,7 @@ def _root_schema(kind: type[Resource]) -> dict[str, Any]:
 
 
 def _model(annotation: Any) -> type[Model]:
+    """Returns the annotation if it is a subclass of `Model`, and raises TypeError otherwise."""
     if not (isinstance(annotation, type) and issubclass(annotation, Model)):
         raise TypeError(f"{annotation} is not a model of the API")
     return annotation
@@ -129,24 +130,28 @@ def main(argv: list[str] | None = None) -> int:
     )
     options = parser.parse_args(argv)
     folders: list[Path] = options.output or [crd_folder()]
-    wanted = render()
+    files = render()
     if options.check:
-        stale = [path for folder in folders for path in _stale(folder, wanted)]
+        stale: list[Path] = []
+        for folder in folders:
+            stale += _stale(folder, files)
         for path in stale:
             print(f"{path} does not match the models: run `make generate`", file=sys.stderr)
         return 1 if stale else 0
     for folder in folders:
-        _write(folder, wanted)
+        _write(folder, files)
     return 0
 
 
 def _stale(folder: Path, wanted: dict[str, str]) -> list[Path]:
+    """Returns the YAML files in the folder that are missing, superfluous or different from `files`."""
     present = {path.name: path.read_text(encoding="utf-8") for path in folder.glob("*.yaml")}
     names = wanted.keys() | present.keys()
     return [folder / name for name in sorted(names) if wanted.get(name) != present.get(name)]
 
 
 def _write(folder: Path, wanted: dict[str, str]) -> None:
+    """Writes the files into the folder, and deletes all other YAML files there."""
     folder.mkdir(parents=True, exist_ok=True)
     for path in folder.glob("*.yaml"):
         if path.name not in wanted:

@@ -10,8 +10,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.services import Services
 
 REAPPLY_S: Final = 60.0
-"""Children are applied again after this even if nothing changed, in case somebody changed one of those
-that are not watched."""
+"""Children are applied again after this long even without a change, since not all of them are watched."""
 
 
 class _Applied(NamedTuple):
@@ -25,40 +24,41 @@ class _Applied(NamedTuple):
 
 
 class ChildrenKeeper:
-    """Applies the children of resources, and only when there is a reason."""
+    """Applies the child objects of custom resources, and skips the requests while nothing has changed."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
         self._applied: dict[Key, _Applied] = {}
 
     def forget(self, key: Key) -> None:
-        """The resource is gone."""
+        """Forgets what was applied for a resource that has been deleted."""
         self._applied.pop(key, None)
 
     def are_applied(self, key: Key, uid: str, children: Sequence[Mapping[str, Any]]) -> bool:
-        """Whether they are there as they were applied, and not for too long."""
+        """Returns whether these children were applied recently, and no StatefulSet has changed since."""
         applied = self._applied.get(key)
         if applied is None or applied.wanted != digest(uid, children):
             return False
         if self._services.clock.monotonic() - applied.at >= REAPPLY_S:
             return False
-        there = {
+        stateful_sets = {
             name: self._services.cache.get("StatefulSet", key.namespace, name) for name in applied.generations
         }
         return all(
-            found is not None and found["metadata"].get("generation") == applied.generations[name]
-            for name, found in there.items()
+            stateful_set is not None
+            and stateful_set["metadata"].get("generation") == applied.generations[name]
+            for name, stateful_set in stateful_sets.items()
         )
 
     async def apply(self, key: Key, uid: str, children: Sequence[dict[str, Any]]) -> None:
-        """Raises Refused if the API server refuses one."""
+        """Applies the children unless they are up to date. Raises Refused if the API server refuses one."""
         if self.are_applied(key, uid, children):
             return
         now, generations = self._services.clock.monotonic(), dict[str, int | None]()
         for child in children:
-            answer = await self._services.kube.apply(child)
+            applied = await self._services.kube.apply(child)
             if child["kind"] == "StatefulSet":
-                generations[child["metadata"]["name"]] = answer["metadata"].get("generation")
+                generations[child["metadata"]["name"]] = applied["metadata"].get("generation")
         self._applied[key] = _Applied(digest(uid, children), generations, now)
 
 
@@ -69,12 +69,15 @@ def follow_pods(
     pods: Collection[Mapping[str, Any]],
     status_type: type[MemberStatus],
 ) -> None:
-    """Has members followed whose pods have an address. `pods` may have others, and some that are going."""
-    there = {pod["metadata"]["name"]: pod for pod in pods if not is_terminating(pod)}
+    """Tells the members hub to follow the members in `names`, at the addresses of their pods.
+
+    `pods` may include unrelated and terminating pods.
+    """
+    live_pods = {pod["metadata"]["name"]: pod for pod in pods if not is_terminating(pod)}
     addresses = {
         name: str(address)
         for name in names
-        if (address := ((there.get(name) or {}).get("status") or {}).get("podIP"))
+        if (address := ((live_pods.get(name) or {}).get("status") or {}).get("podIP"))
     }
-    uids = {name: pod["metadata"]["uid"] for name, pod in there.items()}
+    uids = {name: pod["metadata"]["uid"] for name, pod in live_pods.items()}
     services.members.follow(key, tuple(names), addresses, uids, status_type=status_type)

@@ -1,4 +1,4 @@
-"""Parts shared by all children: owners, labels, security settings and probes."""
+"""Building blocks shared by all child objects: owners, labels, security settings and probes."""
 
 import hashlib
 from typing import Any, Final
@@ -10,13 +10,13 @@ from faultlab_operator.resources.base import API_VERSION, Metadata
 from faultlab_operator.resources.containers import Resources
 
 CONFIG_HASH: Final = "faultlab.dev/config-hash"
-"""Annotation of a pod: what its configuration and template were when it was made."""
+"""The pod annotation that holds a hash of the configuration and template with which the pod was created."""
 
 Object = dict[str, Any]
 
 
 def owner_reference(kind: str, owner: Metadata) -> Object:
-    """Makes the child go when its owner goes, without the owner's deletion waiting for it."""
+    """Returns a reference that deletes the child with its owner, without blocking the owner's deletion."""
     return {
         "apiVersion": API_VERSION,
         "kind": kind,
@@ -30,7 +30,7 @@ def owner_reference(kind: str, owner: Metadata) -> Object:
 def child_labels(
     app: str, component: str, instance: str, system_kind: str, system_name: str
 ) -> dict[str, str]:
-    """The labels of every child."""
+    """Returns the labels that every child object carries."""
     return {
         **selector_labels(app, component, instance),
         "app.kubernetes.io/managed-by": "faultlab",
@@ -59,7 +59,7 @@ def child_metadata(name: str, owner_kind: str, owner: Metadata, labels: dict[str
 
 
 def config_map(name: str, owner_kind: str, owner: Metadata, labels: dict[str, str], config: Any) -> Object:
-    """A ConfigMap whose `config.json` is a contract's document, readable for people."""
+    """Returns a ConfigMap that holds `config` as indented JSON in `config.json`."""
     text = msgspec.json.format(msgspec.json.encode(config), indent=2).decode() + "\n"
     return {
         "apiVersion": "v1",
@@ -70,7 +70,7 @@ def config_map(name: str, owner_kind: str, owner: Metadata, labels: dict[str, st
 
 
 def digest(*documents: Any) -> str:
-    """A short hash of plain documents; equal for equal content."""
+    """Returns a short hash of JSON-like documents, which is equal for equal content."""
     packed = b"\0".join(msgspec.json.encode(document, order="sorted") for document in documents)
     return hashlib.sha256(packed).hexdigest()[:16]
 
@@ -89,7 +89,7 @@ def http_probe(
 
 
 def resources(wanted: Resources) -> Object:
-    """A container's `resources`; kinds of amounts that are not given are left out."""
+    """Returns a container's `resources` field, leaving out empty requests or limits."""
     return {kind: amounts for kind, amounts in wanted.wire().items() if amounts}
 
 

@@ -1,4 +1,7 @@
-"""A small protocol's group -> ConfigMap, headless Service, a StatefulSet for each role, and a budget."""
+"""Builds the objects of a hosted protocol's group.
+
+They are a ConfigMap, a headless Service, a StatefulSet for each role, and a PodDisruptionBudget.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -33,14 +36,14 @@ _STOPS_WITHIN_S: Final = 3
 
 @dataclass(frozen=True)
 class Role:
-    """The pods of a role that runs another program than the plan's, a server, or both."""
+    """Describes the pods of a role that runs a different program than the plan's, a server, or both."""
 
     count: int
     program: str | None = None
     """A program of `faultlab-node`; it gets the group's configuration."""
     server: Server | None = None
     volume: str | None = None
-    """Overrides the plan's."""
+    """The size of each pod's volume. Overrides `Plan.volume`."""
 
     def __post_init__(self) -> None:
         if self.program is None and self.server is None:
@@ -53,7 +56,7 @@ class Plan(NamedTuple):
     program: str
     """The program's name in `faultlab-node`."""
     roles: Mapping[str, int | Role]
-    """For each role, the number of members that run `program`, or a Role."""
+    """The pods of each role: the number of members that run `program`, or a `Role`."""
     needs: str | None = None
     """The role that must keep a majority during evictions. None: one pod may be evicted at a time."""
     break_rule: str | None = None
@@ -67,18 +70,19 @@ class Plan(NamedTuple):
     """The settings that only one role reads, each with that role. A change replaces only its pods."""
 
     def role(self, name: str) -> Role:
-        """Returns a role in its long form."""
+        """Returns the named role as a `Role`, even if the plan gives only its number of members."""
         role = self.roles[name]
         return Role(role, self.program) if isinstance(role, int) else role
 
 
 def roles_by_member(name: str, roles: Mapping[str, int | Role]) -> dict[str, str]:
     """Returns each member's role. A member is named like its pod."""
-    return {
-        f"{name}-{role}-{index}": role
-        for role, pods in roles.items()
-        for index in range(pods if isinstance(pods, int) else pods.count)
-    }
+    member_roles: dict[str, str] = {}
+    for role, pods in roles.items():
+        count = pods if isinstance(pods, int) else pods.count
+        for index in range(count):
+            member_roles[f"{name}-{role}-{index}"] = role
+    return member_roles
 
 
 def group_members(name: str, roles: Mapping[str, int | Role]) -> tuple[str, ...]:
@@ -102,7 +106,7 @@ def _client_port(role: Role) -> int:
 
 
 def group_selector(group: Group, plan: Plan) -> dict[str, str]:
-    """Selects all members."""
+    """Returns the labels that select all pods of the group, whatever their role."""
     labels = selector_labels(plan.program, "", group.metadata.name)
     del labels["app.kubernetes.io/component"]
     return labels
@@ -130,10 +134,10 @@ def group_children(
         member_rules=rules or msgspec.UNSET,
         logical_clocks=group.spec.logical_clocks or msgspec.UNSET,
     )
-    evictable, protected = 1, selector
+    max_unavailable, budget_selector = 1, selector
     if plan.needs is not None:
-        evictable = max(0, (plan.role(plan.needs).count - 1) // 2)
-        protected = selector_labels(plan.program, plan.needs, metadata.name)
+        max_unavailable = max(0, (plan.role(plan.needs).count - 1) // 2)
+        budget_selector = selector_labels(plan.program, plan.needs, metadata.name)
     files = config_map(f"{metadata.name}-config", kind, metadata, labels, config)
     for role in plan.roles:
         if server := plan.role(role).server:
@@ -149,23 +153,26 @@ def group_children(
             "apiVersion": "policy/v1",
             "kind": "PodDisruptionBudget",
             "metadata": child_metadata(metadata.name, kind, metadata, labels),
-            "spec": {"maxUnavailable": evictable, "selector": {"matchLabels": protected}},
+            "spec": {"maxUnavailable": max_unavailable, "selector": {"matchLabels": budget_selector}},
         },
     ]
 
 
 def _digest(config: GroupConfig, plan: Plan, role: str) -> str:
-    """A digest of the configuration as far as it concerns a role."""
-    own = {
+    """Returns a hash of the configuration without the settings that are private to other roles."""
+    role_settings = {
         name: value for name, value in plan.settings.items() if plan.private_settings.get(name, role) == role
     }
-    return digest(msgspec.structs.replace(config, settings=own or msgspec.UNSET))
+    return digest(msgspec.structs.replace(config, settings=role_settings or msgspec.UNSET))
 
 
 def _stateful_set(
     group: Group, plan: Plan, role: str, default_image: str, pulls: PullPolicies, config_hash: str
 ) -> Object:
-    """Parallel, because members need each other to become ready."""
+    """Returns a role's StatefulSet.
+
+    Its pods start in parallel, because they need each other to become ready.
+    """
     name, labels = group.metadata.name, group_labels(group, plan, role)
     selector = selector_labels(plan.program, role, name)
     image = group.spec.image or default_image

@@ -36,7 +36,9 @@ UNSETTLED_S: Final = 1.0
 
 
 class GroupReconciler:
-    """Level-triggered; keeps nothing but when it last applied what."""
+    """Reconciles a system of one group: applies the objects of its `Plan`, follows its members, writes its
+    status.
+    """
 
     status_type: type[ReportedStatus] = ReportedStatus
 
@@ -62,15 +64,15 @@ class GroupReconciler:
         except ValidationError as error:
             raise BadSpec(f"{key}: {model_problem(error)}") from error
         plan = self._plan(group)
-        waiting = await self._converge(key, group, plan)
+        blocker = await self._converge(key, group, plan)
         roles = roles_by_member(key.name, plan.roles)
-        if waiting is None:
+        if blocker is None:
             self._follow(key, group, plan, tuple(name for name in roles if plan.role(roles[name]).program))
         views = self._services.members.statuses(key)
         members = [self._member(key, plan, name, role, views.get(name)) for name, role in roles.items()]
-        ready = waiting or self._readiness(members)
+        ready = blocker or self._readiness(members)
         status = _observed(group, members, views, ready, self._services.clock.now())
-        if waiting is None:
+        if blocker is None:
             await self._act(key, group, views, status)
         await self._services.kube.patch_status(*key, status.wire(), uid=group.metadata.uid)
         return REAPPLY_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
@@ -89,15 +91,17 @@ class GroupReconciler:
         """Applies the children if needed; returns the Ready condition if something blocks that."""
         services, uid = self._services, group.metadata.uid
         names = [f"{key.name}-{role}" for role in plan.roles]
-        sets = {name: services.cache.get("StatefulSet", key.namespace, name) for name in names}
-        for name, there in sets.items():
-            if there is not None and controller_uid(there) != uid:
+        stateful_sets = {name: services.cache.get("StatefulSet", key.namespace, name) for name in names}
+        for name, stateful_set in stateful_sets.items():
+            if stateful_set is not None and controller_uid(stateful_set) != uid:
                 return False, "WaitingForPredecessor", f"another StatefulSet {name} has to go first"
         children = group_children(group, plan, services.settings.image, services.settings.pulls)
         if self._children.are_applied(key, str(uid), children):
             return None
         selector = group_selector(group, plan)
-        if not any(sets.values()) and await volumes_are_terminating(services.kube, key.namespace, selector):
+        if not any(stateful_sets.values()) and await volumes_are_terminating(
+            services.kube, key.namespace, selector
+        ):
             return False, "WaitingForPredecessor", f"volumes of an earlier {key.name} have to go first"
         try:
             await self._keys.establish(key, group.metadata, group_labels(group, plan))
@@ -113,19 +117,22 @@ class GroupReconciler:
         follow_pods(self._services, key, names, pods, self.status_type)
 
     def _member(self, key: Key, plan: Plan, name: str, role: str, view: MemberView | None) -> Member:
-        """A server has no admin port, so its pod's readiness counts."""
+        """Returns a member's entry in the status.
+
+        A server has no admin port, so its pod's readiness counts.
+        """
         pods, member = plan.role(role), _status(view, name)
         if pods.server is None:
             return member
-        up = pod_is_ready(self._services.cache.get("Pod", key.namespace, name) or {})
+        pod_ready = pod_is_ready(self._services.cache.get("Pod", key.namespace, name) or {})
         if pods.program is None:
-            return Member(name=name, role=role, reachable=up, ready=up)
-        return member.model_copy(update={"ready": member.ready and up})
+            return Member(name=name, role=role, reachable=pod_ready, ready=pod_ready)
+        return member.model_copy(update={"ready": member.ready and pod_ready})
 
     def _readiness(self, members: list[Member]) -> ConditionValue:
-        waiting = [member.name for member in members if not member.ready]
-        if waiting:
-            return False, "MembersNotReady", f"not ready: {', '.join(waiting)}"
+        not_ready = [member.name for member in members if not member.ready]
+        if not_ready:
+            return False, "MembersNotReady", f"not ready: {', '.join(not_ready)}"
         return True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready"
 
 

@@ -21,7 +21,10 @@ PEER_KEY_FILE: Final = f"{_PEERS_FOLDER}/key"
 """The key's path, for the members' configuration."""
 
 _SILENCE_ALLOWED_S: Final = 3900
-"""Longer than the longest fault (1 h): a kubelet cannot tell a paused member from a hung one."""
+"""How long the liveness probe may fail.
+
+This is longer than the longest fault (1 h), because a kubelet cannot tell a paused member from a hung one.
+"""
 
 _PORTS: Final = {"client": CLIENT_PORT, "peer": PEER_PORT, "admin": ADMIN_PORT}
 
@@ -43,7 +46,11 @@ def member_pod(
     wanted: Resources,
     stops_within_s: int,
 ) -> Object:
-    """A pod that runs `faultlab-node PROGRAM`; `selector` selects all that should not share a node."""
+    """Returns the spec of a pod that runs `faultlab-node PROGRAM`.
+
+    `files` are its read-only mounts as (volume, path, source). `selector` selects the pods that should not
+    share a node.
+    """
     return {
         "terminationGracePeriodSeconds": stops_within_s,
         "automountServiceAccountToken": False,
@@ -66,7 +73,7 @@ def member_pod(
                     "/healthz", "admin", period_s=5, failures=_SILENCE_ALLOWED_S // 5, timeout_s=3, delay_s=10
                 ),
                 "readinessProbe": http_probe("/readyz", "admin", period_s=1, failures=2),
-                # Why a member refused to start is in its pod's status.
+                # Puts the reason why a member refused to start into its pod's status.
                 "terminationMessagePolicy": "FallbackToLogsOnError",
                 "volumeMounts": [
                     *({"name": volume, "mountPath": path, "readOnly": True} for volume, path, _ in files),
@@ -83,7 +90,7 @@ def member_pod(
 
 
 def headless_service(metadata: Object, selector: dict[str, str]) -> Object:
-    """Names members that are not ready too, or they could never meet to become it."""
+    """Returns a headless Service that also resolves unready members, which must connect to become ready."""
     return {
         "apiVersion": "v1",
         "kind": "Service",
@@ -101,7 +108,7 @@ def headless_service(metadata: Object, selector: dict[str, str]) -> Object:
 
 
 def data_claim(labels: dict[str, str], size: str, storage_class_name: str | None) -> Object:
-    """The template of the volume at /data."""
+    """Returns the claim template of the volume at /data."""
     spec: dict[str, Any] = {
         "accessModes": ["ReadWriteOnce"],
         "resources": {"requests": {"storage": size}},
@@ -117,8 +124,10 @@ def data_claim(labels: dict[str, str], size: str, storage_class_name: str | None
 
 
 def peer_secret(kind: str, owner: Metadata, labels: dict[str, str]) -> Object:
-    """The metadata of the Secret with the key by which members prove themselves to each other. It is made
-    once and never written again, so it is not among the children that are applied."""
+    """Returns the metadata of the Secret whose key authenticates the members to each other.
+
+    The Secret is created once and never written again, so it is not among the children that are applied.
+    """
     return child_metadata(_peer_secret_name(owner.name), kind, owner, labels)
 
 
@@ -127,7 +136,7 @@ def _peer_secret_name(name: str) -> str:
 
 
 def _spread(selector: dict[str, str]) -> Object:
-    """Members on different nodes where there are several."""
+    """Returns an affinity that prefers to put the selected pods on different nodes."""
     return {
         "podAntiAffinity": {
             "preferredDuringSchedulingIgnoredDuringExecution": [

@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
 
 def controller_uid(obj: Mapping[str, Any]) -> str | None:
-    """The uid of the owner that controls the object, if any."""
+    """Returns the uid of the owner that controls the object, or None if it has no controller."""
     for owner in obj["metadata"].get("ownerReferences") or ():
         if owner.get("controller"):
             return str(owner["uid"])
@@ -17,18 +17,23 @@ def controller_uid(obj: Mapping[str, Any]) -> str | None:
 
 
 def is_terminating(obj: Mapping[str, Any]) -> bool:
-    """Whether the object is being deleted."""
+    """Returns whether the object is being deleted."""
     return bool(obj["metadata"].get("deletionTimestamp"))
 
 
 async def volumes_are_terminating(kube: "KubeClient", namespace: str, selector: dict[str, str]) -> bool:
-    """Whether there are volumes that went with an earlier StatefulSet: a pod that were quicker than their
-    deletion would begin with that one's data. What nobody owns was kept on purpose, and is taken up."""
+    """Returns whether volumes of an earlier StatefulSet are still waiting to be deleted.
+
+    A pod that started before their deletion would get the old data. A volume without an owner does not count:
+    it was kept on purpose, and is reused.
+    """
     claims = await kube.list("PersistentVolumeClaim", namespace, selector)
     return any(is_terminating(claim) or claim["metadata"].get("ownerReferences") for claim in claims)
 
 
 def pod_is_ready(pod: Mapping[str, Any]) -> bool:
-    """Returns the pod's condition Ready."""
+    """Returns whether the pod's Ready condition is True."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(each.get("type") == "Ready" and each.get("status") == "True" for each in conditions)
+    return any(
+        condition.get("type") == "Ready" and condition.get("status") == "True" for condition in conditions
+    )

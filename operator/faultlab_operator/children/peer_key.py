@@ -1,7 +1,7 @@
 """The key that authenticates a system's members to each other, and the operator to them.
 
-It is made once for each system, in a Secret that goes with it. One that exists is never overwritten:
-members may be running with what it says. Neither loads nor agents are given it.
+Each system's key is created once, in a Secret that is deleted with the system. An existing Secret is never
+overwritten, because members may be running with its key. Loads and agents never get the key.
 """
 
 import hmac
@@ -25,7 +25,7 @@ REREAD_S: Final = 60.0
 
 class _Known(NamedTuple):
     uid: str
-    """The system's."""
+    """The uid of the system that owns the key."""
     value: bytes
     read_at: float
 
@@ -39,50 +39,55 @@ class PeerKeys:
         self._known: dict[Key, _Known] = {}
 
     async def establish(self, key: Key, owner: Metadata, labels: dict[str, str]) -> None:
-        """Reads the system's Secret, or makes it, with these labels, unless that was done lately. Raises
-        SecretUnusable, KubeError."""
+        """Reads the system's Secret, or creates it with these labels. Does nothing if it was read recently.
+
+        Raises SecretUnusable or KubeError.
+        """
         known, now = self._known.get(key), self._clock.monotonic()
         if known is not None and known.uid == owner.uid and now - known.read_at < REREAD_S:
             return
-        wanted = peer_secret(key.kind, owner, labels)
-        namespace, name = wanted["namespace"], wanted["name"]
+        metadata = peer_secret(key.kind, owner, labels)
+        namespace, name = metadata["namespace"], metadata["name"]
         try:
             secret = await self._kube.get("Secret", namespace, name)
         except NotFound:
-            secret = await self._make(wanted)
-        owners = {each.get("uid") for each in secret["metadata"].get("ownerReferences") or ()}
+            secret = await self._make(metadata)
+        owners = {reference.get("uid") for reference in secret["metadata"].get("ownerReferences") or ()}
         if owners and owner.uid not in owners:
             raise SecretUnusable(
                 f"an earlier Secret {name} is still being deleted: its members' key is not this system's"
             )
-        found = bytes_in(secret)
-        if found is None:
+        key_bytes = bytes_in(secret)
+        if key_bytes is None:
             problem = secret_problem(secret, "bytes")
             raise SecretUnusable(
                 f"Secret {namespace}/{name} {problem}, and the operator does not overwrite it: "
                 f"delete it (`kubectl -n {namespace} delete secret {name}`) and the members' pods, and the "
                 "operator makes a new one"
             )
-        self._known[key] = _Known(owner.uid, found, now)
+        self._known[key] = _Known(owner.uid, key_bytes, now)
 
     def proof(self, key: Key) -> str:
         """Returns the KEY_HEADER value for POSTs to the members; call `establish` first."""
         return hmac.new(self._known[key].value, f"admin {key.name}".encode(), "sha256").hexdigest()
 
     def expire(self, key: Key) -> None:
-        """Has the Secret read again at the next `establish`: members have shown that they know another."""
+        """Makes the next `establish` read the Secret again.
+
+        Call it when members turn out to use another key.
+        """
         if key in self._known:
             self._known[key] = self._known[key]._replace(read_at=float("-inf"))
 
     def forget(self, key: Key) -> None:
-        """The system is gone."""
+        """Forgets the key of a system that has been deleted."""
         self._known.pop(key, None)
 
     async def _make(self, metadata: dict[str, Any]) -> dict[str, Any]:
-        """Creates the Secret; if another process was faster, gives that one's."""
+        """Creates and returns the Secret. If another process was faster, returns that process's Secret."""
         try:
-            made = await self._kube.create(new_secret(metadata))
+            secret = await self._kube.create(new_secret(metadata))
         except Conflict:
             return await self._kube.get("Secret", metadata["namespace"], metadata["name"])
         log.info("made the members' key: Secret %s/%s", metadata["namespace"], metadata["name"])
-        return made
+        return secret

@@ -16,22 +16,29 @@ class Server(NamedTuple):
     image: str
     command: tuple[str, ...]
     port: int = CLIENT_PORT
-    """The chart's network policies admit only the default between pods. A server that shares its pod with a
-    member needs another port."""
+    """The server's port. The chart's network policies admit only the default between pods.
+
+    A server that shares its pod with a member needs another port.
+    """
     env: Mapping[str, str] = {}
     user: int | None = None
     """The uid and gid, for an image that needs its own."""
     in_front: bool = False
-    """The server has the clients, and the member beside it only manages it. The server then takes the client
-    port and is the first container, which faults hit. Both have the same mounts and the same user."""
+    """Whether the server takes the clients, while the member beside it only manages it.
+
+    The server then has the client port and is the first container, which faults hit. Both containers have the
+    same mounts and the same user.
+    """
     files: Mapping[str, str] = {}
     """Text files by name, which the server finds in /config."""
     resources: Resources | None = None
-    """None: the same as a member's."""
+    """The container's resources; None means the same as a member's."""
 
 
 def with_server(pod: Object, server: Server, *, keep_member: bool) -> Object:
-    """Returns a member's pod with the server next to the member, or in its place."""
+    """Returns a copy of a member's pod spec with the server's container beside the member's, or instead of
+    it.
+    """
     (member,) = pod["containers"]
     if (
         keep_member
@@ -40,7 +47,7 @@ def with_server(pod: Object, server: Server, *, keep_member: bool) -> Object:
     ):
         raise ValueError(f"the member listens on port {server.port}: give {server.image} another one")
     volumes = (*_VOLUMES, "config") if server.files else _VOLUMES
-    # A pod that has none of its Service's named ports is no endpoint, and so has no name.
+    # A pod without any of its Service's named ports is not an endpoint, and so gets no DNS name.
     port = "server" if keep_member else "client"
     user = {} if server.user is None else {"runAsUser": server.user, "runAsGroup": server.user}
     container = {
@@ -62,11 +69,17 @@ def with_server(pod: Object, server: Server, *, keep_member: bool) -> Object:
         return _in_front(pod, container, user)
     if keep_member:
         return pod | {"containers": [member, container]}
-    return pod | {"containers": [container], "volumes": [v for v in pod["volumes"] if v["name"] in volumes]}
+    return pod | {
+        "containers": [container],
+        "volumes": [volume for volume in pod["volumes"] if volume["name"] in volumes],
+    }
 
 
 def _in_front(pod: Object, server: Object, user: Object) -> Object:
-    """The member's readiness covers the server's."""
+    """Returns the pod with the server as its first container, on the client port.
+
+    The server gets no readiness probe, because the member's readiness covers it.
+    """
     (member,) = pod["containers"]
     ports = member["ports"]
     front = {field: value for field, value in server.items() if field != "readinessProbe"} | {

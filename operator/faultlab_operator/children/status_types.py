@@ -7,7 +7,7 @@ ConditionValue = tuple[bool, str, str]
 
 
 class Announcement(NamedTuple):
-    """An Event that a change of status is worth."""
+    """A Kubernetes Event to post because a status changed. `kind` is Normal or Warning."""
 
     kind: str
     reason: str

@@ -6,6 +6,6 @@ from pydantic import ValidationError
 def model_problem(error: ValidationError) -> str:
     """Describes the validation error of an object that an older CRD accepted."""
     first = error.errors(include_url=False)[0]
-    where = ".".join(str(part) for part in first["loc"])
+    field_path = ".".join(str(part) for part in first["loc"])
     more = f" (and {error.error_count() - 1} more)" if error.error_count() > 1 else ""
-    return f"{where}: {first['msg']}{more}; `kubectl explain` says what may be written"
+    return f"{field_path}: {first['msg']}{more}; `kubectl explain` says what may be written"

@@ -21,16 +21,17 @@ class Command(NamedTuple):
     program: str
     """Without its directory."""
     arguments: tuple[str, ...]
+    """The program's name, without its directory."""
 
 
 def _runs_its_image(container: Mapping[str, Any]) -> bool:
-    """Whether it starts the image's own program, at most with options or a file of settings."""
+    """Returns whether the container starts its image's own program, at most with options or a config file."""
     first = str(next(iter(container.get("args") or ()), "-"))
     return not container.get("command") and (first.startswith("-") or first.endswith(".conf"))
 
 
 def commands_of(container: Mapping[str, Any]) -> list[Command]:
-    """Empty if it runs its image's program."""
+    """Returns the commands in the container's command and args; empty if it runs its image's program."""
     if _runs_its_image(container):
         return []
     text = " ".join(map(str, [*(container.get("command") or ()), *(container.get("args") or ())]))
@@ -39,9 +40,12 @@ def commands_of(container: Mapping[str, Any]) -> list[Command]:
 
 
 def starts_a_server(container: Mapping[str, Any]) -> bool:
-    """For a container in a store's image. False also where a script may start one."""
+    """Returns whether a container with a store's image starts the server, and not a client or a Sentinel.
+
+    Returns False for a script file, even though the script may start a server.
+    """
     return _runs_its_image(container) or any(
-        _SERVERS.fullmatch(each.program) and not is_sentinel(each) for each in commands_of(container)
+        _SERVERS.fullmatch(command.program) and not is_sentinel(command) for command in commands_of(container)
     )
 
 
@@ -50,6 +54,7 @@ def is_sentinel(command: Command) -> bool:
 
 
 def _command(text: str) -> Command | None:
+    """Parses a simple command, skipping keywords, variables and wrappers. Returns None if nothing is left."""
     words = (word.strip("\"'(){}") for word in text.split())
     for word in words:
         program = word.rpartition("/")[2]

@@ -24,43 +24,47 @@ class ClientPort(NamedTuple):
 
 
 def containers_of(pod: Object) -> list[Object]:
-    """The containers that run for as long as the pod does: those of the spec, then its native sidecars."""
+    """Returns the containers that run as long as the pod does: the regular ones, then the native sidecars."""
     spec = pod.get("spec") or {}
-    sidecars = [each for each in spec.get("initContainers") or () if each.get("restartPolicy") == "Always"]
+    sidecars = [
+        container
+        for container in spec.get("initContainers") or ()
+        if container.get("restartPolicy") == "Always"
+    ]
     return [*(spec.get("containers") or ()), *sidecars]
 
 
 def container_names(pod: Object) -> tuple[str, ...]:
-    return tuple(each["name"] for each in containers_of(pod))
+    return tuple(container["name"] for container in containers_of(pod))
 
 
 def container_spec(pod: Object, name: str) -> Object:
-    """Empty if the pod has no such container."""
-    return next((each for each in containers_of(pod) if each["name"] == name), {})
+    """Returns the spec of the named container; empty if the pod has no such container."""
+    return next((container for container in containers_of(pod) if container["name"] == name), {})
 
 
 def container_statuses(pod: Object) -> list[Object]:
-    """With those of init containers, among which native sidecars are reported."""
+    """Returns the statuses of all containers, including init containers, among which native sidecars are."""
     status = pod.get("status") or {}
     return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
 
 
 def container_status(pod: Object, name: str) -> Object:
-    """Empty as long as the kubelet has not reported the container."""
-    return next((each for each in container_statuses(pod) if each.get("name", "") == name), {})
+    """Returns the status of the named container; empty until the kubelet has reported it."""
+    return next((status for status in container_statuses(pod) if status.get("name", "") == name), {})
 
 
 def default_container(pod: Object) -> str:
-    """The container that kubectl would take: the annotated one, else the first of the spec."""
+    """Returns the name of the container that kubectl would choose: the annotated one, or else the first."""
     names, annotated = container_names(pod), _metadata(pod, "annotations").get(DEFAULT_CONTAINER, "")
     return annotated if annotated in names else next(iter(names), "")
 
 
 def serving_container(pod: Object, services: Iterable[Object] = (), client: ClientPort | None = None) -> str:
-    """The name of the container that has one of `serving_ports`, else of the default container.
+    """Returns the name of the container that listens on a serving port, or else of the default container.
 
-    `services` are those of the pod's namespace. Among several containers that serve, the default container
-    is preferred, then the first of the spec.
+    `services` are the Services of the pod's namespace. Among several containers that serve, the default
+    container is preferred, then the first of the spec.
     """
     default = default_container(pod)
     serving: set[str] = set()
@@ -73,20 +77,28 @@ def serving_container(pod: Object, services: Iterable[Object] = (), client: Clie
 
 
 def evident_container(pod: Object, services: Iterable[Object] = ()) -> str | None:
-    """The pod's only container, or the one that has all of `serving_ports`; None where `serving_container`
-    has to guess."""
+    """Returns the name of the pod's only container, or of the one container that has all serving ports.
+
+    Returns None where `find_serving_container` has to guess.
+    """
     names = container_names(pod)
     if len(names) == 1:
         return names[0]
-    owners = [_owners(pod, port) for port in serving_ports(pod, services)]
-    return next((name for name in names if owners and all(each == [name] for each in owners)), None)
+    owners_by_port = [_owners(pod, port) for port in serving_ports(pod, services)]
+    for name in names:
+        if owners_by_port and all(owners == [name] for owners in owners_by_port):
+            return name
+    return None
 
 
 def serving_ports(
     pod: Object, services: Iterable[Object] = (), client: ClientPort | None = None
 ) -> tuple[int, ...]:
-    """The pod's TCP ports to which clients connect: the system's port if it leads to this pod, else those
-    to which Services lead, except for monitoring."""
+    """Returns the pod's TCP ports to which clients connect.
+
+    That is the port behind `client`, if `client` leads to this pod. Otherwise it is every port that a Service
+    targets, except for monitoring ports.
+    """
     if client is not None and client.service is None:
         return (client.port,)
     ports = []
@@ -95,56 +107,70 @@ def serving_ports(
         selector = spec.get("selector")
         if not selector or not selector.items() <= _metadata(pod, "labels").items():
             continue
-        is_entrance = client is not None and client.service == service["metadata"]["name"]
-        if client is not None and is_entrance and spec.get("clusterIP") == "None":
+        is_client_service = client is not None and client.service == service["metadata"]["name"]
+        if client is not None and is_client_service and spec.get("clusterIP") == "None":
             return (client.port,)  # Its name resolves to the pods, and nothing translates the port.
-        for entry in spec.get("ports") or ():
-            port = port_number(containers_of(pod), entry.get("targetPort") or entry["port"])
-            if port is None or entry.get("protocol", "TCP") != "TCP":
+        for service_port in spec.get("ports") or ():
+            port = port_number(containers_of(pod), service_port.get("targetPort") or service_port["port"])
+            if port is None or service_port.get("protocol", "TCP") != "TCP":
                 continue
-            if is_entrance and client is not None and entry["port"] == client.port:
+            if is_client_service and client is not None and service_port["port"] == client.port:
                 return (port,)
-            if not _is_for_monitoring(pod, service, entry, port):
+            if not _is_for_monitoring(pod, service, service_port, port):
                 ports.append(port)
     return tuple(dict.fromkeys(ports))
 
 
 def _owners(pod: Object, port: int) -> list[str]:
-    """The containers that declare the port, else those whose probes go to it."""
+    """Returns the names of the containers that declare the port, or else of those whose probes use it."""
     containers = containers_of(pod)
-    declaring = [each["name"] for each in containers if _declarations(each, port)]
-    return declaring or [each["name"] for each in containers if port in _probed_ports(each)]
+    declaring = [container["name"] for container in containers if _declarations(container, port)]
+    return declaring or [container["name"] for container in containers if port in _probed_ports(container)]
 
 
 def _declarations(container: Object, port: int) -> list[Object]:
     declared = container.get("ports") or ()
     return [
-        each for each in declared if (each["containerPort"], each.get("protocol", "TCP")) == (port, "TCP")
+        declaration
+        for declaration in declared
+        if (declaration["containerPort"], declaration.get("protocol", "TCP")) == (port, "TCP")
     ]
 
 
 def _probed_ports(container: Object) -> set[int | None]:
-    probes = [container.get(kind) or {} for kind in ("readinessProbe", "livenessProbe", "startupProbe")]
-    actions = [probe.get(kind) for probe in probes for kind in ("httpGet", "tcpSocket", "grpc")]
-    return {port_number([container], action["port"]) for action in actions if action}
+    ports: set[int | None] = set()
+    for probe_kind in ("readinessProbe", "livenessProbe", "startupProbe"):
+        probe = container.get(probe_kind) or {}
+        for action_kind in ("httpGet", "tcpSocket", "grpc"):
+            if action := probe.get(action_kind):
+                ports.add(port_number([container], action["port"]))
+    return ports
 
 
 def port_number(containers: Iterable[Object], port: int | str) -> int | None:
-    """Resolves a port that may be given by its name."""
+    """Returns the number of a port given by number or name; None if no container declares that name."""
     if isinstance(port, int):
         return port
-    declared = (each for container in containers for each in container.get("ports") or ())
-    return next((each["containerPort"] for each in declared if each.get("name") == port), None)
+    for container in containers:
+        for declaration in container.get("ports") or ():
+            if declaration.get("name") == port:
+                number: int = declaration["containerPort"]
+                return number
+    return None
 
 
 def _is_for_monitoring(pod: Object, service: Object, entry: Object, port: int) -> bool:
-    """Goes by the names that charts give to such ports, Services, containers and images."""
+    """Guesses whether a port is for monitoring, from the names of the port, Service, container and image."""
     component = _metadata(service, "labels").get("app.kubernetes.io/component", "")
     names = [entry.get("name") or "", service["metadata"]["name"].rpartition("-")[2], component]
     for owner in _owners(pod, port):
         container = container_spec(pod, owner)
         program = re.split("[:@]", container.get("image", "").rpartition("/")[2])[0]
-        names += [owner, program, *(each.get("name") or "" for each in _declarations(container, port))]
+        names += [
+            owner,
+            program,
+            *(declaration.get("name") or "" for declaration in _declarations(container, port)),
+        ]
     return any(_MONITORING.search(name) for name in names)
 
 

@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 Pod = Mapping[str, Any]
 
 _TEMPLATE_HASHES: Final = {"pod-template-hash": "Deployment", "rollouts-pod-template-hash": "Rollout"}
-"""The kinds that make ReplicaSets, by the label in which they put the hash of the pods' template."""
+"""The kinds that create ReplicaSets, by the label in which they put the hash of the pod template."""
 
 
 class Workload(NamedTuple):
@@ -17,8 +17,10 @@ class Workload(NamedTuple):
 
 
 def controller_of(pod: Pod) -> Mapping[str, Any]:
-    """Returns the owner reference; empty for a pod without a controller."""
-    return next((each for each in pod["metadata"].get("ownerReferences") or () if each.get("controller")), {})
+    """Returns the owner reference of the pod's controller; empty for a pod without a controller."""
+    return next(
+        (owner for owner in pod["metadata"].get("ownerReferences") or () if owner.get("controller")), {}
+    )
 
 
 def workload_of(pod: Pod) -> Workload:
@@ -27,7 +29,7 @@ def workload_of(pod: Pod) -> Workload:
     if not owner:
         return Workload("Pod", pod["metadata"]["name"])
     if owner["kind"] == "ReplicaSet":
-        # It is named after its own controller and the hash of its template, so it need not be read.
+        # A ReplicaSet is named after its controller and its template's hash, so it need not be fetched.
         for label, kind in _TEMPLATE_HASHES.items():
             suffix = f"-{labels.get(label, '')}"
             if owner["name"].endswith(suffix):

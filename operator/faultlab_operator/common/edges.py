@@ -1,6 +1,7 @@
 """The edges of a fault among up to 250 pods, of which there may be 62,250. Pure.
 
-A status lists a few edges one by one, and has more as a matrix of bits. Proofs probe a sample of them.
+A status lists a few edges one by one, and stores larger sets as a matrix of bits. Proofs probe a sample of
+them.
 """
 
 from collections import Counter
@@ -13,18 +14,18 @@ from faultlab.contract.run import CutEdge
 MAX_LISTED: Final = 512
 """More edges than this are not listed one by one."""
 MAX_FULLY_PROBED: Final = 32
-"""A partition is probed on every edge in a system of up to so many members."""
+"""A partition is probed on every edge if the system has at most this many members."""
 _CACHED_FAULTS: Final = 16
 
 Sources: TypeAlias = Mapping[str, frozenset[str]]
-"""Edges as the sources of each target."""
+"""A set of directed edges, as the source pods of each target pod."""
 
 
 def sources_by_target(edges: Iterable[CutEdge]) -> Sources:
-    found: dict[str, set[str]] = {}
+    grouped: dict[str, set[str]] = {}
     for edge in edges:
-        found.setdefault(edge.target, set()).add(edge.source)
-    return {target: frozenset(sources) for target, sources in found.items()}
+        grouped.setdefault(edge.target, set()).add(edge.source)
+    return {target: frozenset(sources) for target, sources in grouped.items()}
 
 
 def count_edges(edges: Sources) -> int:
@@ -32,67 +33,75 @@ def count_edges(edges: Sources) -> int:
 
 
 def ends(edges: Sources) -> frozenset[str]:
-    """The pods at either end of an edge."""
+    """Returns the pods that are the source or the target of any edge."""
     return frozenset(target for target, sources in edges.items() if sources).union(*set(edges.values()))
 
 
 def among(edges: Sources, pods: Iterable[str]) -> Sources:
-    """The edges with both ends among these pods."""
+    """Returns the edges that have both ends among these pods."""
     kept = frozenset(pods)
     return {target: sources & kept for target, sources in edges.items() if target in kept}
 
 
 def pairs(edges: Sources) -> list[tuple[str, str]]:
-    """Each edge as its source and target, sorted."""
+    """Returns the edges as sorted (source, target) pairs."""
     return sorted((source, target) for target, sources in edges.items() for source in sources)
 
 
 def to_matrix(edges: Sources) -> tuple[list[str], list[str]]:
-    """The pods, and for each a hexadecimal number whose bit N says that pod N is among its sources."""
+    """Encodes the edges as (pods, rows).
+
+    Each pod's row is a hexadecimal number whose bit N is set if pod N is among its sources.
+    """
     pods = sorted(ends(edges))
-    bits = {pod: 1 << place for place, pod in enumerate(pods)}
-    return pods, [f"{sum(bits[source] for source in edges.get(pod, ())):x}" for pod in pods]
+    bits = {pod: 1 << index for index, pod in enumerate(pods)}
+    rows: list[str] = []
+    for pod in pods:
+        row = sum(bits[source] for source in edges.get(pod, ()))
+        rows.append(f"{row:x}")
+    return pods, rows
 
 
 @lru_cache(maxsize=_CACHED_FAULTS)
 def from_matrix(pods: tuple[str, ...], rows: tuple[str, ...]) -> Sources:
-    """The inverse of `to_matrix`. A status is parsed several times a second, hence the cache."""
+    """Decodes the result of `to_matrix`. It is cached, because a status is parsed several times a second."""
     decoded = {}
     for row in set(rows):
         bits = int(row, 16)
-        decoded[row] = frozenset(pod for place, pod in enumerate(pods) if bits >> place & 1)
+        decoded[row] = frozenset(pod for index, pod in enumerate(pods) if bits >> index & 1)
     return {pod: decoded[row] for pod, row in zip(pods, rows, strict=False) if decoded[row]}
 
 
 @lru_cache(maxsize=_CACHED_FAULTS)
 def listed(pods: tuple[str, ...], rows: tuple[str, ...]) -> tuple[CutEdge, ...]:
-    """The edges of a matrix, sorted."""
+    """Returns the sorted edges of a matrix from `to_matrix`."""
     return tuple(CutEdge(source, target) for source, target in pairs(from_matrix(pods, rows)))
 
 
 def covering(edges: Sources) -> list[tuple[str, str]]:
-    """A sample, as sorted pairs, with an edge to every target and an edge from every source.
+    """Returns a sample of sorted (source, target) pairs, with an edge to every target and from every source.
 
-    It is always the same for the same edges, and takes both directions between two pods where it can. Each
-    new pair of pods costs two entries in the kernel's table of neighbours, of which a machine has 1,024.
+    The sample is always the same for the same edges. It takes both directions between two pods where it can,
+    because each new pair of pods costs two entries in the kernel's neighbour table, which has 1,024.
     """
     chosen: set[tuple[str, str]] = set()
-    sent: Counter[str] = Counter()
+    uses_as_source: Counter[str] = Counter()
     reached: set[str] = set()
 
     def choose(source: str, target: str) -> None:
-        for one, other in ((source, target), (target, source)):
-            if one in edges.get(other, ()):
-                chosen.add((one, other))
-                sent[one] += 1
-                reached.add(other)
+        for sender, receiver in ((source, target), (target, source)):
+            if sender in edges.get(receiver, ()):
+                chosen.add((sender, receiver))
+                uses_as_source[sender] += 1
+                reached.add(receiver)
 
     targets = sorted(target for target, sources in edges.items() if sources)
     for target in targets:
         if target not in reached:
-            unused = edges[target].difference(sent)
-            choose(min(unused) if unused else _least_used(edges[target], sent), target)
-    for number, source in enumerate(sorted(frozenset[str]().union(*set(edges.values())).difference(sent))):
+            unused = edges[target].difference(uses_as_source)
+            choose(min(unused) if unused else _least_used(edges[target], uses_as_source), target)
+    all_sources = frozenset[str]().union(*set(edges.values()))
+    for number, source in enumerate(sorted(all_sources.difference(uses_as_source))):
         possible = [target for target in targets if source in edges[target]]
         choose(source, possible[number % len(possible)])
     return sorted(chosen)

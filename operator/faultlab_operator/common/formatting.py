@@ -8,21 +8,22 @@ from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 
 
 def names(some: Sequence[str]) -> str:
-    """`demo-0, demo-1 and demo-2`."""
+    """Joins one or more names: `demo-0, demo-1 and demo-2`."""
     return some[0] if len(some) == 1 else f"{', '.join(some[:-1])} and {some[-1]}"
 
 
 def was(some: Sequence[str]) -> str:
-    """`demo-0 was`, `demo-0 and demo-1 were`."""
+    """Joins the names and adds the matching verb: `demo-0 was`, `demo-0 and demo-1 were`."""
     return f"{names(some)} {'was' if len(some) == 1 else 'were'}"
 
 
 def with_containers(pods: Iterable[str], containers: Mapping[str, str]) -> list[str]:
-    """`cache-0 (container redis)` for the pods in `containers`, and the plain name for the others."""
+    """Returns `cache-0 (container redis)` for each pod in `containers`, and the plain name for the others."""
     return [f"{pod} (container {containers[pod]})" if pod in containers else pod for pod in pods]
 
 
 def times(count: int) -> str:
+    """Formats how often something happened: `once`, `3 times`."""
     return "once" if count == 1 else f"{count:,} times"
 
 
@@ -35,21 +36,22 @@ def at_moment(name: str, nth: int = 1) -> str:
 
 
 def seconds(time_ns: int) -> str:
-    """A moment on the history's clock."""
+    """Formats a time on the history's clock: `12.3 s`."""
     return f"{time_ns / NS_PER_S:.1f} s"
 
 
 def duration(length_ns: int) -> str:
+    """Formats a duration in milliseconds below one second, and otherwise in seconds: `250 ms`, `1.5 s`."""
     return f"{length_ns / NS_PER_MS:.0f} ms" if length_ns < NS_PER_S else f"{length_ns / NS_PER_S:.1f} s"
 
 
 def milliseconds(length_ms: float) -> str:
-    """`0.4 ms`, `96 ms`, `1,070 ms`: always this unit, for values that are compared in a column."""
+    """Formats a duration always in milliseconds, for values in a column: `0.4 ms`, `96 ms`, `1,070 ms`."""
     return f"{length_ms:.1f} ms" if 0 < length_ms < 9.95 else f"{length_ms:,.0f} ms"
 
 
 def format_progress(elapsed_ms: int, expected_ms: int | None) -> str:
-    """`12 s of about 40 s`. An estimate that has been exceeded is not shown."""
+    """Formats the elapsed time and its estimate: `12 s of about 40 s`. An exceeded estimate is not shown."""
     elapsed = f"{elapsed_ms / 1000:.0f} s"
     if not expected_ms:
         return elapsed
@@ -59,25 +61,25 @@ def format_progress(elapsed_ms: int, expected_ms: int | None) -> str:
 
 
 def number(value: float) -> str:
-    """`1,200`."""
+    """Formats a number without decimals and with thousands separators: `1,200`."""
     return f"{value:,.0f}"
 
 
 def dollars(amount: float) -> str:
-    """`$1,808`, `$12.50`, `-$30`."""
+    """Formats an amount of money: `$1,808`, `$12.50`, `-$30`."""
     digits = f"{abs(amount):,.2f}".removesuffix(".00")
     return f"-${digits}" if amount < 0 else f"${digits}"
 
 
 def percent(share: float) -> str:
-    """`12.5%` for 0.125. A share that is not quite none or all is not shown as that."""
+    """Formats 0.125 as `12.5%`. A share between 0 and 1 is never rounded to `0%` or `100%`."""
     if 0 < share < 1:
         share = min(max(share, 0.001), 0.999)
     return f"{share:.1%}".replace(".0%", "%")
 
 
 def byte_size(count: float) -> str:
-    """`512 B`, `1.5 KiB`, `120 MiB`."""
+    """Formats a number of bytes: `512 B`, `1.5 KiB`, `120 MiB`."""
     unit = "B"
     for larger in ("KiB", "MiB", "GiB", "TiB"):
         if round(count) < 1024:
@@ -87,7 +89,7 @@ def byte_size(count: float) -> str:
 
 
 def quantity(value: float, unit: Unit) -> str:
-    """The value of a `Figure` or the size of a `Damage`: `68`, `6.1 s`, `$608`, `34%`, `7.6/s`, `2.0 KiB`."""
+    """Formats the value of a `Figure` or a `Damage` in its unit: `68`, `6.1 s`, `$608`, `34%`, `7.6/s`."""
     match unit:
         case "count":
             return f"{value:,.1f}".removesuffix(".0")  # A mean of counts may be a fraction.
@@ -106,10 +108,13 @@ def quantity(value: float, unit: Unit) -> str:
 
 
 def counted(count: int, one: str, more: str = "") -> str:
-    """`1 write`, `1,200 writes`."""
+    """Formats a count with its noun: `1 write`, `1,200 writes`.
+
+    The plural defaults to the singular with an s.
+    """
     return f"{count:,} {one if count == 1 else more or f'{one}s'}"
 
 
 def in_term(term: int | None, before: str = " in ") -> str:
-    """` in term 4`; nothing where the system has no terms."""
+    """Returns ` in term 4`, or an empty string if the system has no terms."""
     return "" if term is None else f"{before}term {term}"

@@ -17,8 +17,11 @@ _PATH_SYNTAXES: Final = {
 
 
 def why_none_affected(counts: HttpCounts, path: str | None = None) -> str:
-    """A clause with the likeliest cause, and what to change. `path` is the fault's `match.path`."""
-    port = f"port {names([str(each) for each in counts.ports])}"
+    """Returns a clause that says why an HTTP fault probably affected no request, and what to change.
+
+    `path` is the fault's `match.path`.
+    """
+    port = f"port {names([str(number) for number in counts.ports])}"
     if counts.skipped:
         reason = max(counts.skipped, key=counts.skipped.__getitem__)
         return f"the effect did not apply, because {SKIPPED.get(reason, reason)}; choose another effect"

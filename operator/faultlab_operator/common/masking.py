@@ -37,7 +37,7 @@ _HARMLESS_HEADERS: Final = frozenset({
 })  # fmt: skip
 """Any other header may hold a secret, whatever its name."""
 _HEADER_OVERRIDE: Final = re.compile(r"((?:[\w-]+\.)+headers\.([\w-]+)=)(.*)", re.S)
-"""As `--set` gives it."""
+"""A header's value in the form of a `--set` argument."""
 _HEADER_OPTION: Final = re.compile(
     r"(?:-H|--header)[ =]?(?P<name>[\w-]+):(?!\d+$) ?(?:(?:Bearer|Basic|Token) )?(?P<value>.+)"
 )
@@ -51,22 +51,25 @@ _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 class Secrets:
-    """The secrets of a manifest or of a part of one.
+    """Finds the secrets in a manifest, or in a fragment of one, and masks them.
 
-    `declared` has the settings that the running load calls secret; None if it has not said.
-    Making one takes seconds if the load has many megabytes of files.
+    `declared` names the settings that the running load has declared secret; None if it has not reported yet.
+    Creating an instance takes seconds if the load has many megabytes of files.
     """
 
     def __init__(self, document: Any, declared: Collection[str] | None = None) -> None:
-        names = {name for own in _locustfiles(document) for name in _secret_settings(own, declared)}
+        names: set[str] = set()
+        for locustfile in _locustfiles(document):
+            names |= _secret_settings(locustfile, declared)
         finder = Finder(names)
-        has_none = _masked(finder, document) == document
+        has_no_secrets = _masked(finder, document) == document
         self.values = [value for value in finder.values if value]
         self._public = " ".join(_public_names(document))
         self.masker = Masker(self.values, names, self._public)
-        """For any text that may repeat one of them."""
+        """Masks any text that may repeat one of the secrets."""
         self._locustfiles = [
-            (own, own if has_none else _masked_locustfile(self.masker, own)) for own in _locustfiles(document)
+            (locustfile, locustfile if has_no_secrets else _masked_locustfile(self.masker, locustfile))
+            for locustfile in _locustfiles(document)
         ]
 
     def extend_masker(self, values: Collection[str]) -> Masker:
@@ -74,37 +77,39 @@ class Secrets:
         return Masker([*values, *self.values], self.masker.names, self._public)
 
     def masked(self, document: Any) -> Any:
-        """Returns a copy without secrets. Quick for a document that has the same load as the first."""
+        """Returns a copy of the document without secrets. It is fast if the load is that of the original."""
         return _masked(self.masker, document, known=self._locustfiles)
 
 
 def masked(document: Any, declared: Collection[str] | None = None) -> Any:
-    """Returns a copy of the manifest, or of a part of one, without its secrets."""
+    """Returns a copy of the manifest, or of a fragment of one, without its secrets."""
     return Secrets(document, declared).masked(document)
 
 
 def placeholder_problem(spec: Any, *, from_secrets: Collection[str] | None = None) -> str:
-    """Why a scenario with this spec cannot run as it is; empty if it has no placeholder that matters.
+    """Returns why masked values keep a scenario with this spec from running, or "" if they do not.
 
-    `from_secrets` has the variables that the load's Secrets supply. If they are not known, a spec passes that
-    lacks only what its Secrets could supply.
+    `from_secrets` names the variables that the load's Secrets supply. If it is None, a spec passes if its
+    Secrets could supply everything that it lacks.
     """
     fields = list(dict.fromkeys(_placeholders(spec, "")))
     if from_secrets is not None:
         fields = [field for field in fields if variable_for(field) not in from_secrets]
-    elif any(own.get("secrets") for own in _locustfiles(spec)) and all(map(variable_for, fields)):
+    elif any(locustfile.get("secrets") for locustfile in _locustfiles(spec)) and all(
+        map(variable_for, fields)
+    ):
         return ""
     return describe_placeholders(fields)
 
 
 def _placeholders(node: Any, path: str) -> Iterator[str]:
-    """Yields the fields that lack their value, as `--set` names them."""
+    """Yields the paths of the fields that contain a placeholder, as `--set` names them."""
     parent, _, last = path.rpartition(".")
     if isinstance(node, str) and PLACEHOLDER in node:
         yield path
     elif isinstance(node, list):
-        for index, item in enumerate(node):
-            yield from _placeholders(item, f"{path}.{index}")
+        for index, child in enumerate(node):
+            yield from _placeholders(child, f"{path}.{index}")
     elif isinstance(node, Mapping) and parent.endswith(".env") and "name" in node:
         yield from _placeholders(node.get("value"), f"env.{node['name']}")
     elif isinstance(node, Mapping) and last == "packedFiles":
@@ -117,20 +122,24 @@ def _placeholders(node: Any, path: str) -> Iterator[str]:
 
 
 def _masked(masker: Masker, node: Any, is_text: bool = False, known: Collection[tuple[Any, Any]] = ()) -> Any:
-    """`known` pairs locustfiles with their masked forms."""
+    """Returns a copy of a JSON value with its secrets masked.
+
+    `is_text` says that the value is inside a field of free text. `known` pairs locustfiles with their masked
+    forms, so that they need not be masked again.
+    """
     if isinstance(node, str):
         if is_text and (override := _HEADER_OVERRIDE.fullmatch(node)):
             return override[1] + _masked_header(masker, override[2], override[3])
         return masker.mask(node) if is_text or "://" in node else node
     if isinstance(node, list | tuple):
-        return [_masked(masker, item, is_text, known) for item in node]
+        return [_masked(masker, child, is_text, known) for child in node]
     if not isinstance(node, Mapping):
         return node
     result = {}
     for field, value in node.items():
         if field in _OWN_CODE and isinstance(value, Mapping):
-            done = next((after for before, after in known if before == value), None)
-            result[field] = _masked_locustfile(masker, value) if done is None else done
+            masked_before = next((after for before, after in known if before == value), None)
+            result[field] = _masked_locustfile(masker, value) if masked_before is None else masked_before
         elif field == "value" and isinstance(value, str) and isinstance(node.get("name"), str):
             result[field] = masker.mask_value(node["name"], value)  # A container's variable, or a header.
         elif field == "expect" and isinstance(value, list):
@@ -142,18 +151,18 @@ def _masked(masker: Masker, node: Any, is_text: bool = False, known: Collection[
         elif field in ("command", "args") and isinstance(value, list):
             result[field] = _mask_arguments(masker, value, _get_entrypoint(node) if field == "args" else [])
         elif field == "headers" and isinstance(value, Mapping):
-            result[field] = {name: _masked_header(masker, str(name), each) for name, each in value.items()}
+            result[field] = {name: _masked_header(masker, str(name), text) for name, text in value.items()}
         elif field in _BY_NAME and isinstance(value, Mapping):
-            result[field] = {name: _masked_entry(masker, str(name), each) for name, each in value.items()}
+            result[field] = {name: _masked_entry(masker, str(name), text) for name, text in value.items()}
         elif field in _FILES and isinstance(value, Mapping):
-            result[field] = {name: _masked_data(masker, str(name), each) for name, each in value.items()}
+            result[field] = {name: _masked_data(masker, str(name), text) for name, text in value.items()}
         else:
             result[field] = _masked(masker, value, is_text or field in _TEXT, known)
     return result
 
 
 def _masked_expectations(masker: Masker, expectations: list[Any]) -> list[Any]:
-    """Numbers the secrets in their endpoints, as the load does in the history."""
+    """Masks the expectations, and numbers the secrets in their endpoints as the load does in the history."""
     result: list[Any] = _masked(masker, expectations)
     numbering = Numbering()
     for before, after in zip(expectations, result, strict=True):
@@ -170,13 +179,14 @@ def _get_entrypoint(container: Mapping[str, Any]) -> list[Any]:
 
 
 def _mask_arguments(masker: Masker, arguments: list[Any], entrypoint: list[Any]) -> list[Any]:
+    """Masks the passwords, secret options and secret headers in a command line that follows `entrypoint`."""
     words = [str(word) for word in (*entrypoint, *arguments)]
     password_offsets = find_in_arguments(words)
     result = []
     for index, argument in enumerate(arguments, start=len(entrypoint)):
-        before = words[index - 1] if index else ""
+        previous_word = words[index - 1] if index else ""
         header = _HEADER_OPTION.fullmatch(
-            f"{before} {argument}" if before in ("-H", "--header") else words[index]
+            f"{previous_word} {argument}" if previous_word in ("-H", "--header") else words[index]
         )
         name, equals, value = str(argument).partition("=")
         if not isinstance(argument, str):
@@ -185,7 +195,7 @@ def _mask_arguments(masker: Masker, arguments: list[Any], entrypoint: list[Any])
             result.append(argument[:offset] + masker.hide(argument[offset:]))
         elif header and masker.is_secret(header["name"]):
             result.append(argument.removesuffix(header["value"]) + masker.hide(header["value"]))
-        elif _is_option(before) and masker.is_secret(before) and not argument.startswith("--"):
+        elif _is_option(previous_word) and masker.is_secret(previous_word) and not argument.startswith("--"):
             result.append(masker.hide(argument))
         elif equals and _is_option(name) and masker.is_secret(name):
             result.append(f"{name}={masker.hide(value)}")
@@ -199,7 +209,11 @@ def _is_option(word: str) -> bool:
 
 
 def _masked_header(masker: Masker, name: str, value: Any) -> Any:
-    """An ordinary word, such as a tenant's name, is masked only here: elsewhere it may name an endpoint."""
+    """Masks an HTTP header's value, unless the header is known to be harmless.
+
+    An ordinary word, such as a tenant's name, is masked only in the header: elsewhere it may name an
+    endpoint.
+    """
     if not isinstance(value, str):
         return value
     if name.lower() in _HARMLESS_HEADERS or value == "*":
@@ -211,6 +225,7 @@ def _masked_header(masker: Masker, name: str, value: Any) -> Any:
 
 
 def _masked_entry(masker: Masker, name: str, value: Any) -> Any:
+    """Masks the value of a variable, a setting or an annotation."""
     if not isinstance(value, str):
         return value
     if name == _LAST_APPLIED:
@@ -220,7 +235,7 @@ def _masked_entry(masker: Masker, name: str, value: Any) -> Any:
 
 
 def _masked_data(masker: Masker, name: str, text: Any) -> Any:
-    """An entry of a ConfigMap or of a load's files: a whole file, or one value."""
+    """Masks an entry of a ConfigMap or of a load's files, which is a whole file or a single value."""
     if not isinstance(text, str):
         return text
     if "." not in name and masker.is_secret(name):
@@ -245,7 +260,10 @@ def _masked_locustfile(masker: Masker, own: Mapping[str, Any]) -> dict[str, Any]
 
 
 def _secret_settings(own: Mapping[str, Any], declared: Collection[str] | None) -> set[str]:
-    """The settings that are secret by `is_secret=True`. While that is not known, all of the file's own."""
+    """Returns the names of the settings that the Locust file declares with `is_secret=True`.
+
+    If those cannot be determined, returns all settings that are not Locust's own.
+    """
     files = _unpacked(own)
     sources = [content.decode(errors="replace") for path, content in files.items() if path.endswith(".py")]
     in_the_code = secret_options([str(own.get("inline") or ""), *sources])
@@ -257,12 +275,12 @@ def _secret_settings(own: Mapping[str, Any], declared: Collection[str] | None) -
         if path.endswith(CONFIG_FILES):
             with suppress(BadSettings):
                 names.update(read_settings(path, content))
-    of_locust = Masker(names=LOCUST_SETTINGS)
-    return {name for name in names if not of_locust.is_secret(name)} | (in_the_code or set())
+    locust_settings_matcher = Masker(names=LOCUST_SETTINGS)
+    return {name for name in names if not locust_settings_matcher.is_secret(name)} | (in_the_code or set())
 
 
 def _unpacked(own: Mapping[str, Any]) -> dict[str, bytes]:
-    """A locustfile's files by path, up to the first that is broken."""
+    """Returns the contents of a locustfile's files by path, up to the first file that is broken."""
     contents: dict[str, bytes] = {}
     with suppress(BadFiles, UnicodeError):
         contents.update(Files(_texts(own.get("files")), _texts(own.get("packedFiles"))).unpacked())
@@ -270,22 +288,25 @@ def _unpacked(own: Mapping[str, Any]) -> dict[str, bytes]:
 
 
 def _texts(mapping: Any) -> dict[str, str]:
-    """The command line also masks manifests that nobody has validated yet."""
+    """Returns the entries whose name and value are strings.
+
+    The command line also masks unvalidated manifests.
+    """
     items = mapping.items() if isinstance(mapping, Mapping) else ()
     return {name: value for name, value in items if isinstance(name, str) and isinstance(value, str)}
 
 
 def _fields(node: Any) -> Iterator[tuple[str, Any]]:
-    """Yields the fields at all depths."""
+    """Yields (name, value) for the fields at all depths."""
     if isinstance(node, Mapping):
         yield from node.items()
         node = list(node.values())
-    for item in node if isinstance(node, list | tuple) else ():
-        yield from _fields(item)
+    for child in node if isinstance(node, list | tuple) else ():
+        yield from _fields(child)
 
 
 def _locustfiles(document: Any) -> list[Mapping[str, Any]]:
-    return [own for field, own in _fields(document) if field in _OWN_CODE and isinstance(own, Mapping)]
+    return [value for field, value in _fields(document) if field in _OWN_CODE and isinstance(value, Mapping)]
 
 
 def _public_names(document: Any) -> Iterator[str]:

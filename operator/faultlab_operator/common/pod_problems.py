@@ -1,7 +1,7 @@
-"""Why a pod does not start or is not ready, and whether waiting can help. Pure.
+"""Explains why a pod does not start or is not ready, and whether waiting can help. Pure.
 
-What may never happen: that a pod counts as hopeless although it is only slow, waits for another one, or still
-backs off after an earlier run's fault.
+A pod must never count as hopeless if it is only slow, waits for another pod, or is still in back-off after an
+earlier run's fault.
 """
 
 from collections.abc import Mapping, Sequence, Set
@@ -14,9 +14,12 @@ from faultlab_operator.common.masking import Secrets
 from faultlab_operator.common.times import parse_time
 
 LONGEST_DETAIL: Final = 600
-"""Characters of a node's or a container's own message."""
+"""How many characters of a node's or a container's own message are kept."""
 CRASHES: Final = 5
-"""Kubelet's back-off spreads this many starts over more than a minute."""
+"""The number of crashes that count as a crash loop.
+
+Kubelet's back-off spreads them over more than a minute.
+"""
 DEPENDENCY_TIMEOUT: Final = timedelta(seconds=60)
 """How long a pod may need to serve after it is Ready, as a database without a readiness probe does."""
 READY_TIMEOUT: Final = timedelta(seconds=60)
@@ -31,14 +34,17 @@ _ROUNDING: Final = timedelta(seconds=1)
 _STARTING: Final = ("ContainerCreating", "PodInitializing")
 _PULL_FAILED: Final = ("ErrImagePull", "ImagePullBackOff")
 _NO_SUCH_IMAGE: Final = (": not found", "manifest unknown", "repository does not exist", "has no registry")
-"""Container runtimes give only text. Other failures to pull, such as a timeout, may pass."""
+"""Phrases by which container runtimes report a missing image. Other failures to pull may be temporary."""
 _TIMEOUT_S: Final = {
     "InvalidImageName": 0,
     "ErrImageNeverPull": 0,
     "CreateContainerConfigError": 30,  # A controller may still create the Secret or the ConfigMap.
     **dict.fromkeys(_PULL_FAILED, 300),
 }
-"""From this age of the pod, the reason is taken to last. An autoscaler may cure Unschedulable at any age."""
+"""The pod's age from which each waiting reason counts as permanent.
+
+Unschedulable is not listed, because an autoscaler may fix it at any age.
+"""
 _KILLED: Final = (137, 143)
 _LONG_AGO: Final = datetime.min.replace(tzinfo=UTC)
 
@@ -48,12 +54,12 @@ class PodProblem(NamedTuple):
 
     pod: str
     reason: str
-    """As `kubectl get pods` shows it, such as ImagePullBackOff."""
+    """The reason as `kubectl get pods` shows it, such as ImagePullBackOff."""
     detail: str
     lasts_from: datetime | None = None
-    """From this time on, only somebody's change can cure it; None if it may pass by itself."""
+    """The time from which only a user's change can fix the problem; None if it may go away by itself."""
     crashed_at: datetime | None = None
-    """For a container that has crashed CRASHES times: when its last attempt started."""
+    """When the container last started, if it has crashed `MIN_CRASHES` times."""
 
     @property
     def message(self) -> str:
@@ -61,7 +67,9 @@ class PodProblem(NamedTuple):
 
     @property
     def cause(self) -> str:
-        """The same for as long as the problem is: kubelet alternates between two reasons for a pull."""
+        """An identifier that stays the same while the problem lasts, although kubelet alternates pull
+        reasons.
+        """
         return f"{self.pod}, {_PULL_FAILED[0] if self.reason in _PULL_FAILED else self.reason}"
 
 
@@ -74,8 +82,11 @@ class Crash(NamedTuple):
 
 
 UnreadyState = Literal["crashed", "restarting", "starting", "stuck", "standby"]
-"""`restarting` waits for the kubelet after a kill. The last three run: `stuck` has had its time; `standby`
-has handed over to another pod, as where only the primary's probe succeeds."""
+"""Why a container is not ready. `restarting` waits for the kubelet after a kill.
+
+In the last three states it is running: `stuck` has exceeded its time, and `standby` has handed over to
+another pod, as when only the primary's probe succeeds.
+"""
 
 
 class Unready(NamedTuple):
@@ -85,11 +96,11 @@ class Unready(NamedTuple):
     container: str
     state: UnreadyState
     exit_code: int | None = None
-    """Of one that has crashed."""
+    """The exit code, if the container has crashed."""
 
 
 def problem_of(pod: Pod) -> PodProblem | None:
-    """Returns None for a pod that runs, or is starting normally."""
+    """Returns what keeps the pod from running, or None if it runs or is starting normally."""
     for container in container_statuses(pod):
         if problem := _of_container(pod, container):
             return problem
@@ -101,28 +112,34 @@ def problem_of(pod: Pod) -> PodProblem | None:
 
 
 def first_problem(pods: Sequence[Pod]) -> PodProblem | None:
-    """Returns the problem of the first pod that has one and is meant to stay."""
+    """Returns the first problem among the pods, ignoring those that have finished or are being replaced."""
     return next(filter(None, map(problem_of, _staying(pods))), None)
 
 
 def hopeless(pods: Sequence[Pod], waiting_since: datetime, now: datetime) -> list[PodProblem]:
-    """Returns the problems that waiting cannot cure. `pods` are all that may depend on each other."""
+    """Returns the problems that waiting cannot fix. `pods` are all pods that may depend on each other."""
     pods = _staying(pods)
     problems = [problem_of(pod) for pod in pods if not _is_ready(pod)]
-    lasting = [each for each in problems if each and each.lasts_from and each.lasts_from <= now]
+    lasting = [
+        problem for problem in problems if problem and problem.lasts_from and problem.lasts_from <= now
+    ]
     if lasting or not problems:
         return lasting
     # A crash proves nothing while another pod may still come up, or if it was before the wait.
     settled = max(map(_settled_at, pods))
     counts_from = max(waiting_since, settled + DEPENDENCY_TIMEOUT)
-    crashing = [each for each in problems if each and each.crashed_at and each.crashed_at >= counts_from]
+    crashing = [
+        problem
+        for problem in problems
+        if problem and problem.crashed_at and problem.crashed_at >= counts_from
+    ]
     return crashing if len(crashing) == len(problems) else []
 
 
 def crashes(pods: Sequence[Pod]) -> tuple[Crash, ...]:
-    """Returns the containers that are not ready, and whose last end was their own doing.
+    """Returns the containers that are not ready, and that last ended by themselves or ran out of memory.
 
-    One in a crash loop is not always backing off: it may just have been started again.
+    A container in a crash loop is not always in back-off: it may just have been started again.
     """
     found = []
     for pod in _staying(pods):
@@ -157,6 +174,7 @@ def describe_instability(pod: Pod, healed: datetime, now: datetime) -> str:
 
 
 def _compute_min_uptime(ended: Mapping[str, Any], healed: datetime) -> timedelta:
+    """Returns how long a restarted container must run to count as recovered, given how it last ended."""
     finished = ended.get("finishedAt")
     if finished and parse_time(finished) > healed:
         lifetime = parse_time(finished) - parse_time(ended.get("startedAt") or finished)
@@ -174,10 +192,10 @@ def unready_since(
 ) -> tuple[Unready, ...]:
     """Returns the unready containers of the pods that have stopped being Ready since `onset`.
 
-    `standbys` are the pods that were not Ready before it.
+    `standbys` names the pods that were not Ready before `onset`.
     """
     handed_over = bool(standbys & ready_pods(pods))
-    found = []
+    unready = []
     for pod in _staying(pods):
         lost_at = _readiness_lost_at(pod)
         if lost_at is None or lost_at < onset - _ROUNDING:
@@ -198,12 +216,15 @@ def unready_since(
             else:
                 waited = now - max(healed, lost_at, parse_time(started))
                 state = "stuck" if waited >= READY_TIMEOUT + _probe_delay(spec, status) else "starting"
-            found.append(Unready(pod["metadata"]["name"], name, state, exit_codes.get(name)))
-    return tuple(found)
+            unready.append(Unready(pod["metadata"]["name"], name, state, exit_codes.get(name)))
+    return tuple(unready)
 
 
 def _readiness_lost_at(pod: Pod) -> datetime | None:
-    """None for a pod that is Ready, or never was: its condition is then as old as its start."""
+    """Returns when the pod stopped being Ready, or None if it is Ready or never was.
+
+    A pod that never was Ready has a condition that is as old as its start.
+    """
     since = _condition(pod, "Ready").get("lastTransitionTime")
     if not since or _is_ready(pod):
         return None
@@ -213,7 +234,7 @@ def _readiness_lost_at(pod: Pod) -> datetime | None:
 
 
 def _probe_delay(spec: Mapping[str, Any], status: Mapping[str, Any]) -> timedelta:
-    """The time that a container's probes give it, or need to find it ready."""
+    """Returns the time that a container's probes allow it for starting, or need to find it ready."""
     rounds = {"readinessProbe": ("successThreshold", 1)}
     if not status.get("started"):
         rounds["startupProbe"] = ("failureThreshold", 3)
@@ -244,30 +265,32 @@ def _of_container(pod: Pod, container: Mapping[str, Any]) -> PodProblem | None:
 
 
 def _masked(pod: Pod, message: str) -> str:
-    """A container's last words may repeat a secret of its variables or arguments."""
+    """Masks a container's message, which may repeat a secret from its variables or arguments."""
     return Secrets(pod.get("spec")).masker.mask(message) if message else ""
 
 
 def _crash(pod: Pod, container: Mapping[str, Any], ended: Mapping[str, Any]) -> PodProblem:
     metadata, name = pod["metadata"], container.get("name", "")
     code, out_of_memory = ended.get("exitCode"), ended.get("reason") == "OOMKilled"
-    how = "ended" if code is None else f"exited with code {code}"
+    ending = "ended" if code is None else f"exited with code {code}"
     last_line = _masked(pod, (ended.get("message") or "").strip()).rpartition("\n")[2][:LONGEST_DETAIL]
-    if why := "out of memory" if out_of_memory else last_line:
-        how += f" ({why})"
+    if cause := "out of memory" if out_of_memory else last_line:
+        ending += f" ({cause})"
     logs = f"kubectl -n {metadata.get('namespace')} logs {metadata['name']} -c {name} --previous"
     # A fault or a probe may have killed it.
     by_itself = out_of_memory or code not in _KILLED
-    often = container.get("restartCount", 0) + 1 >= CRASHES
+    in_crash_loop = container.get("restartCount", 0) + 1 >= CRASHES
     # A container that could not be started has no start time, or that of 1970.
     attempt = ended.get("finishedAt" if ended.get("reason") == "StartError" else "startedAt")
-    crashed_at = parse_time(attempt) if attempt and by_itself and often else None
-    detail = f"container {name} {how}; read its log with `{logs}`"
+    crashed_at = parse_time(attempt) if attempt and by_itself and in_crash_loop else None
+    detail = f"container {name} {ending}; read its log with `{logs}`"
     return PodProblem(metadata["name"], "CrashLoopBackOff", detail, crashed_at=crashed_at)
 
 
 def _staying(pods: Sequence[Pod]) -> list[Pod]:
-    """Leaves out pods that are over, and those that a rollout replaces, perhaps to cure them."""
+    """Returns the pods that are not finished, terminating, or being replaced by a rollout, which may fix
+    them.
+    """
     live = [
         pod
         for pod in pods
@@ -280,7 +303,7 @@ def _staying(pods: Sequence[Pod]) -> list[Pod]:
 
 def _condition(pod: Pod, kind: str) -> Mapping[str, Any]:
     conditions = (pod.get("status") or {}).get("conditions") or ()
-    return next((each for each in conditions if each.get("type") == kind), {})
+    return next((condition for condition in conditions if condition.get("type") == kind), {})
 
 
 def _is_ready(pod: Pod) -> bool:
@@ -293,6 +316,6 @@ def _created_at(pod: Pod) -> datetime:
 
 
 def _settled_at(pod: Pod) -> datetime:
-    """When it became Ready; when it was created, if it is not."""
+    """Returns when the pod became Ready, or when it was created if it is not Ready."""
     since = _condition(pod, "Ready").get("lastTransitionTime")
     return parse_time(since) if since and _is_ready(pod) else _created_at(pod)

@@ -1,4 +1,4 @@
-"""What the terminal, the report and the CI files have in common below a verdict's lesson."""
+"""What the terminal, the report and the CI files all show below a verdict's summary."""
 
 from typing import Final, Literal
 
@@ -7,7 +7,7 @@ from faultlab.contract.run import CheckRecord, ServiceRecord, VerdictDocument
 from faultlab_operator.common.formatting import milliseconds, number, percent, quantity
 
 TILES: Final = 6
-"""How many of a lesson's figures are shown at the top."""
+"""How many of a summary's figures are shown at the top."""
 REMEDIES_HEADING: Final = "What prevents it"
 
 CheckState = Literal["pass", "shown", "prevented", "fail", "unknown"]
@@ -15,28 +15,31 @@ Harm = Literal["", "shown", "broken"]
 
 
 def check_state(check: CheckRecord) -> CheckState:
-    """A check's result, with the two ways in which an expected anomaly passes told apart."""
+    """Returns a check's result. A passed check of an expected anomaly is `shown` or `prevented` instead."""
     if check.result != "pass" or check.anomaly is None:
         return check.result
     return "prevented" if check.prevented_by else "shown"
 
 
 def harm_of(figure: Figure, lesson: Lesson) -> Harm:
-    """The colour of a figure: red for damage in a Fail, amber for any other damage."""
+    """Returns how to colour a figure: `broken` (red) for damage in a Fail, `shown` (amber) for other damage.
+
+    Returns "" for a figure that shows no damage.
+    """
     if not (figure.harm and figure.value > 0):
         return ""
     return "broken" if lesson.tone == "broken" else "shown"
 
 
 def recovery(service: ServiceRecord) -> str:
-    """How long a service took to get back to normal, in a run that can tell."""
+    """Formats how long a service took to return to normal. Call it only if the run measured that."""
     if service.recovery_ms is None:
         return "not recovered"
     return quantity(service.recovery_ms, "ms") if service.recovery_ms else "at once"
 
 
 def statistics(verdict: VerdictDocument, lesson: Lesson) -> list[tuple[str, str]]:
-    """The run's general numbers by name, without those that cannot be stated or that the lesson has."""
+    """Returns the run's general numbers as (label, text), without unknown ones and those in the summary."""
     if verdict.service is not None:
         return [] if verdict.service.recovered is None else [("recovery", recovery(verdict.service))]
     counts = verdict.operations
@@ -47,11 +50,11 @@ def statistics(verdict: VerdictDocument, lesson: Lesson) -> list[tuple[str, str]
         rows.append((verdict.leader_title, f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}"))
     if verdict.terms:
         rows.append(("terms", ", ".join(map(str, verdict.terms))))
-    stated = {figure.name for figure in lesson.figures}
-    if verdict.failover_ms is not None and "failover" not in stated:
+    summary_figures = {figure.name for figure in lesson.figures}
+    if verdict.failover_ms is not None and "failover" not in summary_figures:
         rows.append(("failover", milliseconds(verdict.failover_ms)))
-    if verdict.unavailability_ms is not None and "longestOutage" not in stated:
+    if verdict.unavailability_ms is not None and "longestOutage" not in summary_figures:
         rows.append(("unavailability", milliseconds(verdict.unavailability_ms)))
-    if verdict.lost_writes and "writesLost" not in stated:
+    if verdict.lost_writes and "writesLost" not in summary_figures:
         rows.append(("lost writes", number(verdict.lost_writes)))
     return rows

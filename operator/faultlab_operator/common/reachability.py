@@ -15,9 +15,10 @@ class Reachability:
     def __init__(
         self, members: Sequence[str], cut: Iterable[CutEdge], voters: Sequence[str] | None = None
     ) -> None:
-        """Edges that end outside of the members (at clients) are passed over.
+        """Edges with an end outside `members`, such as a client, are ignored.
 
-        `voters`: whose majority it takes to decide anything; nobody where it takes none. None: all members.
+        `voters` are the members whose majority decides. None means all members, and an empty sequence means
+        that the system needs no majority.
         """
         self.members = tuple(members)
         self.by_majority = voters is None or bool(voters)
@@ -27,7 +28,7 @@ class Reachability:
         self.edges = tuple(edge for edge in cut if edge.source in known and edge.target in known)
         self._unheard: dict[str, set[str]] = {member: set() for member in self.members}
         self._apart: dict[str, set[str]] = {member: set() for member in self.members}
-        """For each member, those with whom it lacks at least one direction."""
+        """The members with which each member lacks at least one direction of communication."""
         for edge in self.edges:
             self._unheard[edge.target].add(edge.source)
             self._apart[edge.target].add(edge.source)
@@ -44,27 +45,26 @@ class Reachability:
         return tuple(other for other in self.members if other in unheard)
 
     def reached_by(self, member: str) -> tuple[str, ...]:
-        """The member and all that have two-way connectivity with it."""
+        """Returns the member itself and all members that have two-way connectivity with it."""
         apart = self._apart.get(member, ())
         return tuple(other for other in self.members if other not in apart)
 
     def votes(self, member: str) -> int:
-        """The number of voters that the member can reach, itself included."""
+        """Returns the number of voters that the member can reach, itself included."""
         return len(set(self.reached_by(member)) & set(self.voters))
 
     def can_lead(self, member: str) -> bool:
         return self.votes(member) >= self.quorum
 
     def groups(self) -> tuple[tuple[str, ...], ...] | None:
-        """The members in groups that hear each other whole and nobody else; None where it is not so simple
-        (a bridge, a ring, a one-way cut)."""
-        found = dict.fromkeys(self.reached_by(member) for member in self.members)
-        if sum(len(group) for group in found) != len(self.members):
+        """Returns the members in groups that are fully connected inside, and fully cut off from each other.
+
+        Returns None if the partition has no such groups, as with a bridge, a ring or a one-way cut.
+        """
+        candidates = dict.fromkeys(self.reached_by(member) for member in self.members)
+        if sum(len(group) for group in candidates) != len(self.members):
             return None
-        if any(
-            len(self._unheard[member]) + len(group) != len(self.members)
-            for group in found
-            for member in group
-        ):
-            return None
-        return tuple(found)
+        for group in candidates:
+            if any(len(self._unheard[member]) + len(group) != len(self.members) for member in group):
+                return None
+        return tuple(candidates)

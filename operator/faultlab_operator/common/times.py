@@ -19,23 +19,23 @@ def format_time(moment: datetime) -> str:
 
 
 def parse_time(text: str) -> datetime:
-    """Raises ValueError where the text is not a time with a zone."""
-    moment = msgspec.convert(text, datetime)
-    if moment.tzinfo is None:
+    """Parses an RFC 3339 time into UTC. Raises ValueError if the text is not a time with a zone."""
+    timestamp = msgspec.convert(text, datetime)
+    if timestamp.tzinfo is None:
         raise ValueError(f"{text!r} has no zone: expected RFC 3339 such as 2026-01-31T12:00:00.000000Z")
-    return moment.astimezone(UTC)
+    return timestamp.astimezone(UTC)
 
 
 def wall_ns(text: str) -> int:
-    """Nanoseconds since the epoch, exact to the microsecond (a float would not be)."""
+    """Parses an RFC 3339 time into nanoseconds since the epoch, exact to the microsecond."""
     return (parse_time(text) - _EPOCH) // _MICROSECOND * 1000
 
 
 def from_wall_ns(nanoseconds: int) -> str:
-    """The inverse of `wall_ns`, to the microsecond."""
+    """Formats nanoseconds since the epoch as an RFC 3339 time with microseconds."""
     return format_time(_EPOCH + timedelta(microseconds=nanoseconds // 1000))
 
 
 def load_start_wall_ns(load: LoadStatus) -> int:
-    """When the history's `time` was 0, on the wall clock of the load's machine."""
+    """Returns when the history's `time` was 0, in nanoseconds since the epoch on the load's wall clock."""
     return wall_ns(load.wall_time) - (load.monotonic_ns - load.started_at_monotonic_ns)

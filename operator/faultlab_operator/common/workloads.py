@@ -13,7 +13,10 @@ _MAX_WORKLOADS: Final = 6
 
 
 def by_workload(pods: Iterable[str], workloads: Mapping[str, str]) -> dict[str, list[str]]:
-    """Groups the pods, in the order of their workloads' names. `workloads` is by pod."""
+    """Groups the pods by workload, in the order of the workloads' names.
+
+    `workloads` maps each pod to its own.
+    """
     groups: dict[str, list[str]] = {}
     for pod in pods:
         groups.setdefault(workloads.get(pod) or NO_WORKLOAD, []).append(pod)
@@ -21,19 +24,19 @@ def by_workload(pods: Iterable[str], workloads: Mapping[str, str]) -> dict[str, 
 
 
 def few(pods: Sequence[str]) -> list[str]:
-    """The pods or, of many, the first ones and `97 more`."""
+    """Returns the pods' names or, if there are many, the first few and an entry such as `97 more`."""
     if len(pods) <= MAX_NAMED:
         return list(pods)
     return [*pods[:_EXAMPLES], f"{len(pods) - _EXAMPLES} more"]
 
 
 def pods_in_words(pods: Sequence[str], workloads: Mapping[str, str]) -> str:
-    """`web-0 and web-1` or, for many, `40 pods of web` and `100 pods (34 of api and 66 of web)`."""
+    """Names pods briefly: `web-0 and web-1`, `40 pods of web` or `100 pods (34 of api and 66 of web)`."""
     groups = by_workload(pods, workloads)
     groups.pop(NO_WORKLOAD, None)
     if len(pods) <= MAX_NAMED or not groups:
         return names(few(pods))
-    counts = {name: len(some) for name, some in list(groups.items())[:_MAX_WORKLOADS]}
+    counts = {name: len(group) for name, group in list(groups.items())[:_MAX_WORKLOADS]}
     others = len(pods) - sum(counts.values())
     if len(counts) == 1 and not others:
         return f"{len(pods)} pods of {next(iter(counts))}"

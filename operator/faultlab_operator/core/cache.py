@@ -1,6 +1,6 @@
-"""The objects that the operator watches, as last seen, by kind.
+"""The latest known version of each object that the operator watches.
 
-Filled by kopf's watches and by the answers to the operator's own writes; read by reconcilers. An
+kopf's watches and the responses to the operator's own writes fill the cache, and reconcilers read it. An
 object is never changed in place: treat what `get` and `list` return as read-only.
 """
 
@@ -11,7 +11,7 @@ from faultlab_operator.core.keys import Key, key_of
 
 Object = Mapping[str, Any]
 Listener = Callable[[Key, Object | None, Object | None], None]
-"""Called with the key, the object before and the object now (None: not there)."""
+"""Called with the key, the old object and the new object. None means that the object does not exist."""
 
 
 class Cache:
@@ -21,22 +21,25 @@ class Cache:
         self._objects: dict[str, dict[tuple[str, str], Object]] = {}
         self._listeners: list[Listener] = []
         self.pod_addresses: dict[Key, tuple[str, ...]] = {}
-        """Those of all watched pods, also of the pods that are not kept."""
+        """The IP addresses of all watched pods, including the pods that the cache does not keep."""
         self.pod_watchers: list[Callable[[Object, bool], None]] = []
         """Called with each version of any watched pod, kept or not, and whether it was deleted."""
 
     def get(self, kind: str, namespace: str, name: str) -> Object | None:
-        """The object, or None if it does not exist (or is not watched)."""
+        """Returns the object, or None if it does not exist or is not watched."""
         return self._objects.get(kind, {}).get((namespace, name))
 
     def list(
         self, kind: str, namespace: str | None = None, labels: Mapping[str, str] | None = None
     ) -> list[Object]:
-        """All objects of a kind, in a namespace and with these labels if given, ordered by name."""
+        """Returns the objects of a kind, ordered by namespace and name.
+
+        `namespace` and `labels` filter them.
+        """
         return [
             obj
-            for (where, _), obj in sorted(self._objects.get(kind, {}).items())
-            if (namespace is None or where == namespace)
+            for (object_namespace, _), obj in sorted(self._objects.get(kind, {}).items())
+            if (namespace is None or object_namespace == namespace)
             and (not labels or labels.items() <= (obj["metadata"].get("labels") or {}).items())
         ]
 
@@ -45,10 +48,10 @@ class Cache:
         self._listeners.append(listener)
 
     def put(self, obj: Object) -> None:
-        """Takes an object in, unless a newer version of the same one is known.
+        """Stores the object and notifies the listeners, unless the cache has a newer version of it.
 
-        A watch can be behind the answer to the operator's own write. Versions that are not numbers
-        cannot be compared and are taken as they come.
+        A watch can lag behind the response to the operator's own write. Versions that are not numbers cannot
+        be compared, so the last one to arrive wins.
         """
         key = key_of(obj)
         known = self._objects.setdefault(key.kind, {})
@@ -62,7 +65,7 @@ class Cache:
             self._notify(key, before, obj)
 
     def drop(self, obj: Object) -> None:
-        """Forgets an object that was deleted; a successor of the same name stays."""
+        """Removes a deleted object and notifies the listeners. A newer object with the same name stays."""
         key = key_of(obj)
         known = self._objects.get(key.kind, {})
         before = known.get((key.namespace, key.name))
@@ -75,8 +78,8 @@ class Cache:
         self._notify(key, before, None)
 
     def keys(self, kind: str) -> set[Key]:
-        """The keys of all known objects of a kind."""
-        return {Key(kind, *where) for where in self._objects.get(kind, {})}
+        """Returns the keys of all cached objects of a kind."""
+        return {Key(kind, *namespace_and_name) for namespace_and_name in self._objects.get(kind, {})}
 
     def _notify(self, key: Key, before: Object | None, now: Object | None) -> None:
         for listener in self._listeners:
@@ -84,6 +87,7 @@ class Cache:
 
 
 def _older(candidate: Object, known: Object) -> bool:
+    """Returns whether `candidate` is an earlier version of the same object as `known`."""
     new, old = candidate["metadata"], known["metadata"]
     if new.get("uid") != old.get("uid"):
         return False

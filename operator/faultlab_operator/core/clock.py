@@ -6,13 +6,13 @@ from typing import Protocol
 
 
 class Clock(Protocol):
-    """Wall time for people and statuses, monotonic time for everything that is waited for."""
+    """Gives wall time for people and statuses, and monotonic time for all timeouts and delays."""
 
     def now(self) -> datetime:
-        """Wall time, UTC."""
+        """Returns the wall time in UTC."""
 
     def monotonic(self) -> float:
-        """Seconds from an arbitrary start; never goes back."""
+        """Returns the seconds since an arbitrary start. The value never decreases."""
 
 
 class SystemClock:
@@ -26,10 +26,10 @@ class SystemClock:
 
 
 def rfc3339(moment: datetime) -> str:
-    """UTC with microseconds, as every document of the lab writes times."""
+    """Formats a time in UTC with microseconds, the form that all of the lab's documents use."""
     return moment.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def parse_rfc3339(text: str) -> datetime:
-    """The inverse of `rfc3339`; also reads Kubernetes' times without a fraction."""
+    """Parses the output of `format_rfc3339`, and also Kubernetes' times without a fraction."""
     return datetime.fromisoformat(text.replace("Z", "+00:00"))

@@ -8,12 +8,15 @@ from urllib.parse import urlsplit
 from faultlab_operator.errors import BadSetting
 
 _AGE: Final = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,3})?)(s|m|h|d)")
-"""One part of an age such as `1h30m`."""
+"""One number and unit of an age such as `1h30m`."""
 _UNIT_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400}
 
 
 def whole_number(environ: Mapping[str, str], name: str, default: int, least: int, most: int) -> int:
-    """Raises BadSetting unless the value is a whole number from `least` to `most`."""
+    """Reads an integer variable; returns `default` if it is not set.
+
+    Raises BadSetting if it is out of range.
+    """
     text = environ.get(name) or ""
     if not text:
         return default
@@ -23,7 +26,7 @@ def whole_number(environ: Mapping[str, str], name: str, default: int, least: int
 
 
 def one_of(environ: Mapping[str, str], name: str, choices: Sequence[str]) -> str:
-    """Empty if the variable is not set. Raises BadSetting."""
+    """Reads a variable that must be one of `choices`; returns "" if it is not set. Raises BadSetting."""
     text = environ.get(name) or ""
     if text and text not in choices:
         raise BadSetting(f"{name} is {text!r}: write one of {', '.join(choices)}")
@@ -31,34 +34,34 @@ def one_of(environ: Mapping[str, str], name: str, choices: Sequence[str]) -> str
 
 
 def port(environ: Mapping[str, str], name: str, default: int) -> int:
-    """A TCP port. Raises BadSetting."""
+    """Reads a variable that holds a TCP port. Raises BadSetting."""
     return whole_number(environ, name, default, 1, 65535)
 
 
 def size_bytes(environ: Mapping[str, str], name: str, default: str, least: str) -> int:
-    """A size in bytes, written as a number or as a Kubernetes quantity (`500M`, `2Gi`). Raises BadSetting."""
-    # Imported for half a second, for which simulations need not wait: they have no such settings.
+    """Reads a size written as a number or as a Kubernetes quantity (`500M`, `2Gi`). Raises BadSetting."""
+    # The import takes half a second. Simulations have no such settings, and need not wait for it.
     from kubernetes.utils.quantity import parse_quantity
 
     text = environ.get(name) or default
     try:
         # The library would take "nan" and "2 Gi" too.
-        found = parse_quantity(text) if re.fullmatch(r"[+0-9.]\S*", text) else None
+        size = parse_quantity(text) if re.fullmatch(r"[+0-9.]\S*", text) else None
     except ValueError:
-        found = None
-    if found is None or not parse_quantity(least) <= found < 2**63:
+        size = None
+    if size is None or not parse_quantity(least) <= size < 2**63:
         raise BadSetting(f"{name} is {text!r}: write a size of at least {least}, such as {default} or 500M")
-    return int(found)
+    return int(size)
 
 
 def age_s(environ: Mapping[str, str], name: str, default: str, least: str) -> float:
-    """Seconds, written with a unit (`90m`, `720h`, `30d`). Raises BadSetting."""
+    """Reads a duration with a unit (`90m`, `720h`, `30d`), and returns it in seconds. Raises BadSetting."""
     text = environ.get(name) or default
-    found = _seconds(text)
-    bound = _seconds(least)
-    if found is None or bound is None or found < bound:
+    seconds = _seconds(text)
+    min_seconds = _seconds(least)
+    if seconds is None or min_seconds is None or seconds < min_seconds:
         raise BadSetting(f"{name} is {text!r}: write a time of at least {least}, such as {default} or 720h")
-    return found
+    return seconds
 
 
 def base_url(environ: Mapping[str, str], name: str) -> str:
@@ -77,6 +80,7 @@ def base_url(environ: Mapping[str, str], name: str) -> str:
 
 
 def _seconds(text: str) -> float | None:
+    """Returns the seconds in a text such as `1h30m`, or None if the text has another form."""
     parts = list(_AGE.finditer(text))
     if not parts or "".join(part[0] for part in parts) != text:
         return None

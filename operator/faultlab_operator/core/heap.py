@@ -5,19 +5,22 @@ import ctypes
 from typing import Final
 
 FIRST_TRIM_S: Final = 5.0
-"""By then the first lists and kopf's discovery of the API have left their garbage."""
+"""The delay of the first trim, by which the first lists and kopf's API discovery have left their garbage."""
 TRIM_S: Final = 60.0
 
 
 def trim() -> None:
-    """Does nothing with a C library that has no `malloc_trim`, such as musl."""
+    """Returns free heap memory to the system.
+
+    Does nothing if the C library lacks `malloc_trim`, as musl does.
+    """
     malloc_trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
     if malloc_trim is not None:
         malloc_trim(ctypes.c_size_t(0))
 
 
 async def keep_trimmed() -> None:
-    """Runs until it is cancelled."""
+    """Trims the heap at intervals, until cancelled."""
     await asyncio.sleep(FIRST_TRIM_S)
     while True:
         trim()

@@ -30,7 +30,11 @@ class PullPolicies:
     """The administrator's choice for `lab_image`; empty if there is none."""
 
     def of(self, image: str) -> str:
-        """A choice made for the default repository holds for all of its tags, and for no other image."""
+        """Returns the image's pull policy.
+
+        The configured policy applies to `lab_image`. If that is in the default repository, the policy applies
+        to all tags there. Otherwise images of the default repository get Never, and all others IfNotPresent.
+        """
         if not _UNPUBLISHED.fullmatch(image):
             return self.configured if self.configured and image == self.lab_image else "IfNotPresent"
         return self.configured if self.configured and _UNPUBLISHED.fullmatch(self.lab_image) else "Never"

@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 
 class Key(NamedTuple):
-    """One object; `kind` as in manifests, `LoadTest`."""
+    """Identifies one object. `kind` is written as in manifests, such as `LoadTest`."""
 
     kind: str
     namespace: str
@@ -16,6 +16,6 @@ class Key(NamedTuple):
 
 
 def key_of(obj: Mapping[str, Any]) -> Key:
-    """The key of an object as on the wire."""
+    """Returns the key of an object in the API server's JSON form."""
     metadata = obj["metadata"]
     return Key(obj["kind"], metadata.get("namespace", ""), metadata["name"])

@@ -12,10 +12,10 @@ from typing import Any
 
 
 def defer_package(name: str) -> None:
-    """Imports a package, but runs its `__init__.py` only when somebody asks for a name that is no submodule.
+    """Imports a package, but runs its `__init__.py` only when a name that is not a submodule is accessed.
 
-    Only for a package whose submodules need no side effect of that file. Until the file has run, a function
-    that it exports under the name of a submodule is hidden by that submodule.
+    Use it only for a package whose submodules need no side effect of that file. Until the file has run, a
+    function that it exports under the name of a submodule is hidden by that submodule.
 
     Does nothing if the package is already imported, or is not installed. Its parent must be installed.
     """
@@ -24,7 +24,7 @@ def defer_package(name: str) -> None:
         return
     package, loader = module_from_spec(spec), spec.loader
 
-    def missing(attribute: str) -> Any:
+    def get_missing_attribute(attribute: str) -> Any:
         submodule = f"{name}.{attribute}"
         if submodule in sys.modules or find_spec(submodule):
             return import_module(submodule)
@@ -32,7 +32,7 @@ def defer_package(name: str) -> None:
         loader.exec_module(package)
         return getattr(package, attribute)
 
-    vars(package)["__getattr__"] = missing  # PEP 562
+    vars(package)["__getattr__"] = get_missing_attribute  # PEP 562
     sys.modules[name] = package
     parent, _, child = name.rpartition(".")
     if parent:

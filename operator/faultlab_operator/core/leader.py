@@ -1,11 +1,12 @@
 """Leader election from a Lease's record, without I/O and on the caller's clock.
 
-The rule is client-go's: a candidate waits for a whole lease duration from the moment at which it *saw* the
-record change, on its own monotonic clock; the times in the record are for people. The holder counts from when
-it *sent* its last successful write, which is before anybody can have seen it. So the holder stops before the
-next one starts, whatever the machines' clocks say, as long as they run at about the same speed.
+The rule is client-go's. A candidate waits for a whole lease duration from the time at which it *saw* the
+record change, on its own monotonic clock; the times in the record are only for people. The holder counts from
+when it *sent* its last successful write, which is before anybody can have seen that write. So the holder
+stops before its successor starts, whatever the machines' clocks say, as long as they run at about the same
+speed.
 
-Invariant: `held` is never true in two processes at once.
+Invariant: `is_held` is never true in two processes at once.
 """
 
 from dataclasses import dataclass, replace
@@ -16,7 +17,7 @@ DURATION_S: Final = 5
 MARGIN_S: Final = 1.0
 """The holder stops this much earlier, so that its requests in flight have time to arrive."""
 LONGEST_S: Final = 60
-"""A record's own duration is honoured up to this."""
+"""The longest lease duration that is accepted from another process's record."""
 RENEW_S: Final = 1.0
 """The renewal interval."""
 POLL_S: Final = 0.5
@@ -28,7 +29,7 @@ class Record:
     """The contents of a Lease's spec; `version` is its resourceVersion."""
 
     holder: str
-    """Empty once it was released."""
+    """The holder's identity; empty after the lock was released."""
     duration_s: int
     acquired_at: str
     renewed_at: str
@@ -37,7 +38,10 @@ class Record:
 
 
 class Election:
-    """One process' part in it. All `now` are seconds of its monotonic clock."""
+    """One process's state in the leader election.
+
+    Every `now` is in seconds of that process's monotonic clock.
+    """
 
     def __init__(self, identity: str, duration_s: int = DURATION_S, margin_s: float = MARGIN_S) -> None:
         self.identity = identity
@@ -49,26 +53,26 @@ class Election:
 
     @property
     def seen(self) -> Record | None:
-        """The record as it was last seen."""
+        """The record that this process last read or wrote; None if it knows of no Lease."""
         return self._seen
 
     def held(self, now: float) -> bool:
-        """Whether this process leads."""
+        """Returns whether this process holds the lock."""
         return now < self._held_until
 
     def lost(self) -> bool:
-        """Whether the last record seen names another holder."""
+        """Returns whether the last known record does not name this process as the holder."""
         return self._seen is not None and self._seen.holder != self.identity
 
     def see(self, record: Record | None, now: float) -> None:
-        """Takes in the record just read from the API server; None if there is no Lease."""
+        """Notes the record that was just read from the API server. None means that there is no Lease."""
         if record != self._seen:
             self._seen, self._seen_at = record, now
         if self.lost():
             self._held_until = float("-inf")
 
     def wrote(self, record: Record, sent_at: float, now: float) -> None:
-        """The API server took `record`, which this process had sent at `sent_at`."""
+        """Notes that the API server accepted `record`, which this process had sent at `sent_at`."""
         self.see(record, now)
         if record.holder == self.identity:
             self._held_until = sent_at + self._duration_s - self._margin_s
@@ -76,14 +80,14 @@ class Election:
             self._held_until = float("-inf")
 
     def pause(self, now: float) -> float:
-        """Seconds until this process may take or renew the lock; 0 if it may now."""
+        """Returns the seconds until this process may take or renew the lock, or 0 if it may do so now."""
         if self._seen is None or self._seen.holder in ("", self.identity):
             return 0.0
         timeout_s = max(self._duration_s, min(self._seen.duration_s, LONGEST_S))
         return max(0.0, self._seen_at + timeout_s - now)
 
     def claim(self, wall: str) -> Record:
-        """The record to write when `pause` is 0; `wall` is the time that it is to show."""
+        """Returns the record that takes or renews the lock. Write it only when `compute_wait_s` returns 0."""
         if self._seen is not None and self._seen.holder == self.identity:
             return replace(self._seen, renewed_at=wall, duration_s=self._duration_s)
         return Record(
@@ -96,7 +100,9 @@ class Election:
         )
 
     def resignation(self, wall: str) -> Record | None:
-        """The record to write at the end, for a successor that need not wait; None if another's is there."""
+        """Returns the record that releases the lock for a successor, or None if this process is not the
+        holder.
+        """
         if self._seen is None or self._seen.holder != self.identity:
             return None
         return replace(self._seen, holder="", renewed_at=wall)

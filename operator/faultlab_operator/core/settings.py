@@ -35,21 +35,23 @@ class Settings:
     pages_url: str = ""
     """The URL at which browsers reach `http_port`, without a trailing slash; empty if there is none."""
     locust_url: str = ""
-    """The same for `locust_port`."""
+    """The URL at which browsers reach `locust_port`, in the same form as `pages_url`."""
     http_port: int = 8080
     locust_port: int = 8089
     keep_runs: int = 100
-    """Runs that are over: more of them are not kept."""
+    """The maximum number of finished runs that are kept."""
     keep_bytes: int = 2 * 1024**3
     """The limit on the total size of finished runs."""
     keep_age_s: float = 30 * 86_400.0
     """How long after its end a run is kept."""
     debug: bool = False
     scenarios_dir: Path | None = None
-    """Manifests that the lab's page offers to run; None: it offers none."""
+    """The directory of manifests that the web UI offers to run; None if it offers none."""
     single_user: bool = False
-    """Every user of the API server is its administrator, so faults may name any namespace, and a run may
-    keep the logs of any of its pods."""
+    """Whether every user of the API server is its administrator.
+
+    Faults may then name any namespace, and a run may keep the logs of any of its pods.
+    """
 
     @property
     def pulls(self) -> PullPolicies:
@@ -57,19 +59,20 @@ class Settings:
 
     @property
     def seen_namespaces(self) -> tuple[str, ...]:
-        """Returns the namespaces to watch and list: the served ones and the agents'; empty means all."""
+        """The namespaces to watch and list: the served ones and that of the agents. Empty means all."""
         if not self.watch_namespaces:
             return ()
         return tuple(sorted({*self.watch_namespaces, self.namespace}))
 
     @classmethod
     def from_environment(cls, environ: Mapping[str, str] = os.environ) -> Self:
-        """POD_NAMESPACE, FAULTLAB_NAMESPACES, FAULTLAB_IMAGE, FAULTLAB_WORLD, FAULTLAB_DATA_DIR,
-        POD_NAME, POD_UID, FAULTLAB_PAGES_URL, FAULTLAB_LOCUST_URL, FAULTLAB_HTTP_PORT,
-        FAULTLAB_LOCUST_PORT, FAULTLAB_KEEP_RUNS, FAULTLAB_KEEP_BYTES, FAULTLAB_KEEP_AGE, FAULTLAB_SCENARIOS,
-        FAULTLAB_SINGLE_USER, FAULTLAB_IMAGE_PULL_POLICY.
+        """Reads the settings from environment variables. Raises BadSetting.
 
-        Raises BadSetting."""
+        The variables are POD_NAMESPACE, FAULTLAB_NAMESPACES, FAULTLAB_IMAGE, FAULTLAB_WORLD,
+        FAULTLAB_DATA_DIR, POD_NAME, POD_UID, FAULTLAB_PAGES_URL, FAULTLAB_LOCUST_URL, FAULTLAB_HTTP_PORT,
+        FAULTLAB_LOCUST_PORT, FAULTLAB_KEEP_RUNS, FAULTLAB_KEEP_BYTES, FAULTLAB_KEEP_AGE, FAULTLAB_SCENARIOS,
+        FAULTLAB_SINGLE_USER and FAULTLAB_IMAGE_PULL_POLICY.
+        """
         namespace = environ.get("POD_NAMESPACE", "")
         if not namespace and _SERVICE_ACCOUNT_NAMESPACE.exists():
             namespace = _SERVICE_ACCOUNT_NAMESPACE.read_text().strip()
@@ -95,6 +98,6 @@ class Settings:
 
 
 def _identity(environ: Mapping[str, str]) -> str:
-    """Outside a pod, a new one for each process."""
+    """Returns the identity for the leader lock: the pod's name and uid, or a new one outside a pod."""
     name = environ.get("POD_NAME") or socket.gethostname()
     return f"{name}_{environ.get('POD_UID') or uuid4()}"

@@ -12,14 +12,14 @@ from faultlab_operator.systems.course_lanes import end_of, ended_ns, span, spans
 
 
 class Answers:
-    """After a crash, when the lost writes were acknowledged. In a partition, what each server answered."""
+    """Draws when lost writes were acknowledged, and what each server answered during a partition."""
 
     def __init__(self, run: FinishedRun, restarts: Sequence[tuple[str, int]]) -> None:
-        """`restarts` says when each member that was killed ran again."""
+        """`restarts` has a (member, time in ns) pair for each time that a killed member ran again."""
         self._run, self._restarts = run, restarts
 
     def state(self, at_ns: int) -> Iterator[Panel]:
-        """Yields nothing if the history is not that of a store."""
+        """Yields the panels for this time of the run; none if the history is not that of a store."""
         if not is_of_a_store(self._run):
             return
         if self._restarts:
@@ -32,18 +32,20 @@ class Answers:
 
     def _writes(self, at_ns: int) -> Timeline:
         run = self._run
-        writes = [each for each in run.operations if each.is_write and each.outcome == "ok"]
-        past = [each for each in writes if ended_ns(each) <= at_ns]
+        writes = [
+            operation for operation in run.operations if operation.is_write and operation.outcome == "ok"
+        ]
+        past = [write for write in writes if ended_ns(write) <= at_ns]
         lanes = [
             Lane(name="acknowledged", text=counted(len(past), "write"), spans=spans_of(past), tone="main")
         ]
         kills = [fault for fault in run.faults if fault.record.action == "kill" and fault.start_ns <= at_ns]
-        for member, back_ns in dict(self._restarts).items():
+        for member, restart_ns in dict(self._restarts).items():
             starts = [kill.start_ns for kill in kills if member in (kill.record.pods or kill.record.onsets)]
             if starts:
-                down = span(starts[-1], min(back_ns, at_ns))
+                down = span(starts[-1], min(restart_ns, at_ns))
                 lanes.append(Lane(name=f"{member} is down", spans=(down,), tone="warn"))
-        # Only the final read tells which writes are lost, and the judge has the last word on how many.
+        # Only the final read shows which writes are lost, and the judge's figure decides how many.
         if at_ns >= end_of(run) and (lost := run.figure("writesLost")) is not None:
             gone = check_durability(run.operations).gone if lost else []
             text = counted(round(lost), "write")
@@ -53,16 +55,26 @@ class Answers:
 
     def _by_server(self, cut_off: Sequence[str], from_ns: int, until_ns: int) -> Table:
         ended = [
-            each for each in self._run.operations if from_ns <= each.start and ended_ns(each) <= until_ns
+            operation
+            for operation in self._run.operations
+            if from_ns <= operation.start and ended_ns(operation) <= until_ns
         ]
         rows = []
         for member in self._run.members:
-            own = [each for each in ended if each.last_member == member and each.completed is not None]
+            member_operations = [
+                operation
+                for operation in ended
+                if operation.last_member == member and operation.completed is not None
+            ]
             # A compare-and-set that found another value was answered properly.
-            served = [each for each in own if each.outcome == "ok" or each.error == UNEQUAL]
-            writes = sum(each.is_write for each in served)
+            served = [
+                operation
+                for operation in member_operations
+                if operation.outcome == "ok" or operation.error == UNEQUAL
+            ]
+            writes = sum(operation.is_write for operation in served)
             side = Cell(text="cut off", tone="warn") if member in cut_off else Cell()
-            counts = (writes, len(served) - writes, len(own) - len(served))
+            counts = (writes, len(served) - writes, len(member_operations) - len(served))
             rows.append(row(member, side, *(f"{count:,}" for count in counts)))
         columns = ("sent to", "", "writes OK", "reads OK", "error or timeout")
         return Table(title="Requests during the partition", columns=columns, rows=tuple(rows))

@@ -19,30 +19,40 @@ _LAST_ITEMS: Final = 2
 
 
 def is_of_a_store(run: FinishedRun) -> bool:
-    """Whether the history has only the reads and writes that the models of consistency are about."""
+    """Returns whether the history has only the reads and writes that consistency models cover."""
     return all(operation.f in _OF_A_STORE for operation in run.operations)
 
 
 class FollowedKey:
-    """The key of the clearest stale read, or else that of the first write since the fault."""
+    """Shows one key through a run: that of the clearest stale read, or of the fault's first write."""
 
     def __init__(self, run: FinishedRun) -> None:
         since_ns = run.fault[0] if run.fault else 0
-        answered = [each for each in run.operations if each.outcome == "ok"] if is_of_a_store(run) else []
-        stale = stale_reads(run.operations)[1] if answered else []
+        succeeded = (
+            [operation for operation in run.operations if operation.outcome == "ok"]
+            if is_of_a_store(run)
+            else []
+        )
+        stale = stale_reads(run.operations)[1] if succeeded else []
         self._missed = {read.index: write for read, write in stale}
-        writes = [each for each in answered if each.f in _STORING and each.start > since_ns]
+        writes = [
+            operation for operation in succeeded if operation.f in _STORING and operation.start > since_ns
+        ]
         pairs = [(write, read) for read, write in stale if write.f in _STORING and write.start > since_ns]
         self._pair = max((pair for pair in pairs if pair[0].completed), key=_clarity, default=None)
         key = self._pair[0].key if self._pair else next((write.key for write in writes), None)
-        self._operations = sorted((each for each in answered if each.key == key), key=_ended)
-        values = [_written(each) for each in run.operations if each.key == key and each.f in _WITH_A_VALUE]
+        self._operations = sorted((operation for operation in succeeded if operation.key == key), key=_ended)
+        values = [
+            _written(operation)
+            for operation in run.operations
+            if operation.key == key and operation.f in _WITH_A_VALUE
+        ]
         # The load's own values, such as 0-201, mean nothing to a student. A number needs a unique value.
         is_unique = len(set(values)) == len(values)
         self._numbers = {value: number for number, value in enumerate(values, 1)} if is_unique else {}
 
     def moments(self) -> Iterator[Moment]:
-        """Yields a write and the stale read that missed it, if the run has one."""
+        """Yields a cue for a write, and one for the stale read that missed it, if the run has such a read."""
         if self._pair is None:
             return
         write, read = self._pair
@@ -52,21 +62,23 @@ class FollowedKey:
             f"Follow one key: {writer} says OK to write {value}.",
             (Message(source=writer, target=CLIENTS, label=f"OK: {value}"),),
         )
-        who = "The same client" if write.process == read.process else "A client"
+        client = "The same client" if write.process == read.process else "A client"
         yield Moment(
             _ended(read),
-            f"{who} reads the same key at {reader}, {_length(_ended(read) - _ended(write))} after the OK, "
+            f"{client} reads the same key at {reader}, {_length(_ended(read) - _ended(write))} after the OK, "
             f"and write {value} is missing.",
             (Message(source=reader, target=CLIENTS, label=f"without {value}"),),
         )
 
     def state(self, at_ns: int) -> list[Panel]:
-        """Returns a table of the answers until then; none if the history is not that of a store."""
+        """Returns a table of the key's last write and reads up to this time; empty unless the system is a
+        store.
+        """
         if not self._operations:
             return []
-        past = [each for each in self._operations if _ended(each) <= at_ns]
-        writes = [each for each in past if each.is_write]
-        reads = {_server(each): each for each in past if not each.is_write}
+        past = [operation for operation in self._operations if _ended(operation) <= at_ns]
+        writes = [operation for operation in past if operation.is_write]
+        reads = {_server(operation): operation for operation in past if not operation.is_write}
         rows = [self._write_row(writes, at_ns)] if writes else []
         rows += [self._read_row(read, at_ns) for _, read in sorted(reads.items())]
         note = "A read is stale if it lacks a write that had been acknowledged before the read began."
@@ -88,12 +100,12 @@ class FollowedKey:
             verdict = Cell(
                 text=f"stale: lacks {lacked}", detail=f"acknowledged {earlier} earlier", tone="bad"
             )
-        value = _last_items([self._label(item) for item in _items(read.result)])
+        value = _last_items([self._label(element) for element in _items(read.result)])
         return row(f"read at {_server(read)}", Cell(text=value, detail=_ago(read, at_ns)), verdict)
 
     def _write_row(self, writes: Sequence[Operation], at_ns: int) -> Row:
         last = writes[-1]
-        labels = [self._label(_written(each)) for each in writes]
+        labels = [self._label(_written(write)) for write in writes]
         value = _last_items(labels) if last.f == "append" else labels[-1]
         return row("written", Cell(text=value, detail=_ago(last, at_ns)), f"OK from {_server(last)}")
 
@@ -102,7 +114,10 @@ class FollowedKey:
 
 
 def _clarity(pair: tuple[Operation, Operation]) -> tuple[bool, int, int]:
-    """Best is a read by the writer itself, then the first that came too late to be called a race."""
+    """Returns a sort key by which the most convincing (write, stale read) pair is the greatest.
+
+    A read by the writer itself is best. Next is the first read that came too late to be called a race.
+    """
     write, read = pair
     return write.process == read.process, min(_ended(read) - _ended(write), NS_PER_S), -_ended(read)
 
@@ -112,13 +127,13 @@ def _written(write: Operation) -> str:
 
 
 def _items(value: object) -> list[str]:
-    """A list is read as one text, in which each item ends with a comma."""
-    is_list = isinstance(value, str) and value.endswith(",")
-    return (
-        [in_words(item) for item in str(value).split(",")[:-1]]
-        if is_list
-        else [in_words(None if value == "" else value)]
-    )
+    """Returns the formatted items of a read's result.
+
+    A list is one text in which each item ends with a comma.
+    """
+    if isinstance(value, str) and value.endswith(","):
+        return [in_words(element) for element in value.split(",")[:-1]]
+    return [in_words(None if value == "" else value)]
 
 
 def _last_items(items: Sequence[str]) -> str:

@@ -1,4 +1,4 @@
-"""Picks the moments of any system's run: its faults, its members' news, and what clients got. Pure."""
+"""Picks the cues for the steps of any system's run: faults, members' events, and clients' results. Pure."""
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
@@ -19,7 +19,7 @@ from faultlab_operator.systems.course import CLIENTS, FinishedRun, Injected, Mom
 
 MIN_STEPS: Final = 8
 MAX_STEPS: Final = 29
-"""A lesson may add one."""
+"""The most steps that a run may have. A lesson may add one more."""
 _MAX_FAULTS: Final = 3
 _MAX_NEWS: Final = 8
 _MAX_NEWS_OF_A_TYPE: Final = 2
@@ -28,48 +28,48 @@ LEAD_IN_NS: Final = 2 * NS_PER_S
 """How much of the healthy system a student sees."""
 _SHORTEST_TALLY_NS: Final = NS_PER_S
 _JUST_BEFORE_NS: Final = 3 * NS_PER_MS
-"""A tally's picture must not show the moment that follows it yet."""
+"""How long before the next cue a tally is placed, so that its step does not show that cue's change yet."""
 _WRITES: Final = frozenset({"write", "cas", "append", "delete", "incr", "put", "update"})
 
 
 def moments_of(
     run: FinishedRun, teaching: Teaching, pictures: Pictures, of_load: Sequence[Moment]
 ) -> list[Moment]:
-    """Returns at most MAX_STEPS moments, in order of time. `of_load` follow some of the load's requests."""
+    """Returns at most `MAX_STEPS` cues, in order of time. `load_cues` follow some of the load's requests."""
     shown = pictures.shown
-    own = [*list(teaching.moments(run))[:_MAX_OF_THE_SYSTEM], *of_load]
-    start_ns, end_ns = _start_of(run, own), _end_of(run)
+    specific_cues = [*list(teaching.moments(run))[:_MAX_OF_THE_SYSTEM], *of_load]
+    start_ns, end_ns = _start_of(run, specific_cues), _end_of(run)
     restarts = [Moment(at_ns, f"{member} runs again.") for member, at_ns in pictures.restarts()]
-    moments = [
-        Moment(start_ns, "Everything is running, and the clients are at work."),
-        *(moment for fault in run.faults[:_MAX_FAULTS] for moment in _of_fault(fault, shown)),
-        *restarts[:_MAX_FAULTS],
-        *_news(_member_events(run, teaching, pictures), start_ns, end_ns),
-        *own,
-        *_misleading_timestamp(run),
-    ][: MAX_STEPS - 1]
-    moments += _ending(run, own, max(end_ns, *(moment.at_ns for moment in moments)))
+    cues = [Moment(start_ns, "Everything is running, and the clients are at work.")]
+    for fault in run.faults[:_MAX_FAULTS]:
+        cues += _of_fault(fault, shown)
+    cues += restarts[:_MAX_FAULTS]
+    cues += _news(_member_events(run, teaching, pictures), start_ns, end_ns)
+    cues += specific_cues
+    cues += _misleading_timestamp(run)
+    cues = cues[: MAX_STEPS - 1]  # Leaves room for the ending.
+    cues += _ending(run, specific_cues, max(end_ns, *(cue.at_ns for cue in cues)))
     if CLIENTS in shown:
-        for from_ns, until_ns in _stretches(sorted(moment.at_ns for moment in moments)):
-            moments += _tally(run.operations, from_ns, until_ns)
-    return sorted(moments, key=lambda moment: moment.at_ns)
+        for from_ns, until_ns in _stretches(sorted(cue.at_ns for cue in cues)):
+            cues += _tally(run.operations, from_ns, until_ns)
+    return sorted(cues, key=lambda cue: cue.at_ns)
 
 
 def _start_of(run: FinishedRun, own: Sequence[Moment]) -> int:
-    """Returns the time of the first moment: shortly before the fault, and before the system's `own`."""
+    """Returns the time of the first cue: shortly before the fault, and before all `specific_cues`."""
     began_ns = run.operations[0].start
     start_ns = began_ns if run.fault is None else max(began_ns, run.fault[0] - LEAD_IN_NS)
-    return min([start_ns, *(moment.at_ns - _JUST_BEFORE_NS for moment in own)])
+    return min([start_ns, *(cue.at_ns - _JUST_BEFORE_NS for cue in own)])
 
 
 def _end_of(run: FinishedRun) -> int:
-    """When the last client had its last reply, or the last fault ended."""
+    """Returns when the last client got its last reply, or when the last fault ended if that is later."""
     last_ns = max(operation.completed or operation.start for operation in run.operations)
     return max([last_ns, *(fault.end_ns for fault in run.faults)])
 
 
 def _member_events(run: FinishedRun, teaching: Teaching, pictures: Pictures) -> list[RunEvent]:
-    """Returns the events of members that are shown and up, except those that other moments describe."""
+    """Returns the events of members that are shown and up, except for events that other cues describe."""
     described = ("Started", *teaching.retold)
     return [
         event
@@ -81,29 +81,30 @@ def _member_events(run: FinishedRun, teaching: Teaching, pictures: Pictures) -> 
 
 
 def _ending(run: FinishedRun, own: Sequence[Moment], end_ns: int) -> Iterator[Moment]:
-    """Yields the final read's result or else a plain end, unless one of the system's `own` ends the run."""
+    """Yields a cue with the final read's result, or else a plain end unless a specific cue ends the run."""
     if (lost := run.figure("writesLost")) is not None:
         missing = f"{counted(round(lost), 'acknowledged write')} {'is' if lost == 1 else 'are'} missing"
-        found = missing if lost else "no acknowledged write is missing"
+        finding = missing if lost else "no acknowledged write is missing"
         is_of_a_queue = any(operation.f == "dequeue" for operation in run.operations)
-        what = "all remaining messages" if is_of_a_queue else "every key once more"
-        yield Moment(end_ns, f"In the end the clients read {what}: {found}.")
-    elif all(moment.at_ns < end_ns for moment in own):
+        scope = "all remaining messages" if is_of_a_queue else "every key once more"
+        yield Moment(end_ns, f"In the end the clients read {scope}: {finding}.")
+    elif all(cue.at_ns < end_ns for cue in own):
         yield Moment(end_ns, "The run ends.")
 
 
 def _of_fault(fault: Injected, shown: Collection[str]) -> Iterator[Moment]:
+    """Yields the cues for a fault's start and, unless it is a kill, for its end."""
     record = fault.record
     pods = list(record.pods or record.onsets)
-    who, several = names(pods) if pods else "", len(pods) > 1
+    victims, several = names(pods) if pods else "", len(pods) > 1
     if record.cut_edges:
         yield Moment(fault.start_ns, _cut(record, shown))
         yield Moment(fault.end_ns, "The network is repaired.")
-    elif record.action == "kill" and who:
-        yield Moment(fault.start_ns, f"{who} {'are' if several else 'is'} killed.")
-    elif record.action == "pause" and who:
-        yield Moment(fault.start_ns, f"{who} {'are' if several else 'is'} paused.")
-        yield Moment(fault.end_ns, f"{who} {'run' if several else 'runs'} again.")
+    elif record.action == "kill" and victims:
+        yield Moment(fault.start_ns, f"{victims} {'are' if several else 'is'} killed.")
+    elif record.action == "pause" and victims:
+        yield Moment(fault.start_ns, f"{victims} {'are' if several else 'is'} paused.")
+        yield Moment(fault.end_ns, f"{victims} {'run' if several else 'runs'} again.")
     else:
         yield Moment(fault.start_ns, f"The lab {record.does}.")
         yield Moment(fault.end_ns, f"The lab no longer {record.does}.")
@@ -116,7 +117,11 @@ def _cut(record: FaultRecord, shown: Collection[str]) -> str:
     if len(groups) > 2:
         return f"The network splits the servers into {len(groups)} groups: {'; '.join(map(names, groups))}."
     cut_off = set(record.cut_off)
-    others = {end for link in links if cut_off.intersection(link) for end in link} - cut_off
+    others: set[str] = set()
+    for link in links:
+        if cut_off.intersection(link):
+            others.update(link)
+    others -= cut_off
     near, far = _among(shown, cut_off), _among(shown, others)
     if not near or not far:
         return f"The lab {record.does}."
@@ -131,28 +136,28 @@ def _cut(record: FaultRecord, shown: Collection[str]) -> str:
 
 def _groups(links: Collection[tuple[str, str]], shown: Collection[str]) -> list[tuple[str, ...]]:
     """Returns the groups into which the cut `links` divide the members; none if they overlap as in a ring."""
-    hit = _among(shown, {end for link in links for end in link})
-    groups = []
-    for name in hit:
-        reached = tuple(other for other in hit if (name, other) not in links)
+    affected = _among(shown, set[str]().union(*links))
+    groups: list[tuple[str, ...]] = []
+    for name in affected:
+        reached = tuple(other for other in affected if (name, other) not in links)
         if reached not in groups:
             groups.append(reached)
-    return groups if sum(map(len, groups)) == len(hit) else []
+    return groups if sum(map(len, groups)) == len(affected) else []
 
 
 def _among(shown: Collection[str], members: Collection[str]) -> list[str]:
-    """Returns those of `members` that are shown, in the order of `shown`."""
+    """Returns the members that are shown, in the order of `shown`."""
     return [name for name in shown if name in members]
 
 
 def _news(events: Sequence[RunEvent], start_ns: int, end_ns: int) -> Iterator[Moment]:
-    """Yields moments for the first few news events of each type, preferring elections and alarms."""
-    seen: Counter[str] = Counter()
-    picked = []
+    """Yields cues for the first few notable events of each type, preferring elections and alarms."""
+    count_by_type: Counter[str] = Counter()
+    picked: list[RunEvent] = []
     for event in events:
         if event.weight in ("news", "alarm") and start_ns < (event.time_ns or 0) < end_ns:
-            seen[event.type] += 1
-            if seen[event.type] <= _MAX_NEWS_OF_A_TYPE:
+            count_by_type[event.type] += 1
+            if count_by_type[event.type] <= _MAX_NEWS_OF_A_TYPE:
                 picked.append(event)
     picked.sort(key=lambda event: not (is_election(event) or event.weight == "alarm"))
     for event in picked[:_MAX_NEWS]:
@@ -160,7 +165,9 @@ def _news(events: Sequence[RunEvent], start_ns: int, end_ns: int) -> Iterator[Mo
 
 
 def _misleading_timestamp(run: FinishedRun) -> Iterator[Moment]:
-    """Yields the event whose wall time is furthest before that of its cause. Few runs record such clocks."""
+    """Yields a cue for the event whose wall time is furthest before its cause's, if the run has logical
+    clocks.
+    """
     if inversion := worst(Order(run.events).by_wall_clock):
         cause, effect = inversion.cause, inversion.effect
         yield Moment(
@@ -173,7 +180,7 @@ def _misleading_timestamp(run: FinishedRun) -> Iterator[Moment]:
 
 
 def _stretches(times: Sequence[int]) -> list[tuple[int, int]]:
-    """The longest stretches between these moments, halved while a run would have too few steps."""
+    """Returns the longest intervals between these times, halved while there would be too few steps."""
     stretches = [pair for pair in pairwise(times) if pair[1] - pair[0] >= _SHORTEST_TALLY_NS]
     stretches.sort(key=lambda pair: pair[0] - pair[1])
     while stretches and len(times) + len(stretches) < MIN_STEPS:
@@ -184,7 +191,7 @@ def _stretches(times: Sequence[int]) -> list[tuple[int, int]]:
 
 
 def _tally(operations: Sequence[Operation], from_ns: int, until_ns: int) -> Iterator[Moment]:
-    """Yields a moment that counts the outcomes of the requests that began and ended within a stretch."""
+    """Yields a cue that counts the outcomes of the requests that began and ended within an interval."""
     at_ns = until_ns - _JUST_BEFORE_NS
     served: dict[str, Counter[str]] = {}
     failed: Counter[str] = Counter()

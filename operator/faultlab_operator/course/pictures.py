@@ -1,4 +1,4 @@
-"""The members and links of a stored run at any moment, as a step shows them."""
+"""Builds a lesson's steps from a stored run: the state of its members and links at any time."""
 
 import re
 from bisect import bisect_right
@@ -29,7 +29,7 @@ class _Outage(NamedTuple):
 
 
 class Pictures:
-    """Turns moments into steps."""
+    """Turns cues into a lesson's steps, by adding the state of the members and links at each cue's time."""
 
     def __init__(self, stored: Recorded, system: str, run: FinishedRun, teaching: Teaching) -> None:
         self._run, self._teaching = run, teaching
@@ -43,9 +43,9 @@ class Pictures:
         self._any_name = re.compile(rf"(?<![\w-])({'|'.join(map(re.escape, run.members))})(?![\w-])")
         self._outages: list[_Outage] = []
         for fault in run.faults:
-            life = list(fault_steps(stored, fault.record))
-            state: _State = "paused" if life[-1].makes == "paused" else "down"
-            for member, from_ms, until_ms in outages([life], stored.events):
+            fault_documents = list(fault_steps(stored, fault.record))
+            state: _State = "paused" if fault_documents[-1].makes == "paused" else "down"
+            for member, from_ms, until_ms in outages([fault_documents], stored.events):
                 until_ns = fault.end_ns if until_ms is None or state == "paused" else self._ns(until_ms)
                 self._outages.append(_Outage(member, max(self._ns(from_ms), fault.start_ns), until_ns, state))
         self._documents = [
@@ -58,29 +58,32 @@ class Pictures:
         return self._state(member, at_ns) == "up"
 
     def restarts(self) -> list[tuple[str, int]]:
-        """When each member that was killed ran again."""
+        """Returns (member, time in ns) for each time that a killed member ran again."""
         killed = [outage for outage in self._outages if outage.state == "down"]
         return [(outage.member, outage.until_ns) for outage in killed if outage.member in self.shown]
 
     def step(self, moment: Moment, state: Sequence[Panel]) -> Step:
-        """The moment with the whole picture after it, under the names that the student sees."""
-        # Documents have whole milliseconds of another clock, so the one of this moment may be just after it.
+        """Returns the step for a cue: the state just after it, with the short names that the student sees."""
+        # Documents have whole milliseconds of another clock, so the cue's document may be dated just after
+        # the cue.
         at_ms = self._zero_ms + moment.at_ns // NS_PER_MS + 1
-        number = bisect_right(self._documents, at_ms, key=lambda document: document.at_ms)
-        known = {member.name: member for member in self._documents[max(number - 1, 0)].members}
+        index = bisect_right(self._documents, at_ms, key=lambda document: document.at_ms)
+        known = {member.name: member for member in self._documents[max(index - 1, 0)].members}
         members = [self._member(known[name], moment.at_ns) for name in self.shown if name in known]
         if CLIENTS in self.shown:
             members.append(Member(name=CLIENTS, role="client"))
         drawn = {member.name for member in members}
         messages = [
-            msgspec.structs.replace(each, source=self._short(each.source), target=self._short(each.target))
-            for each in moment.messages
+            msgspec.structs.replace(
+                message, source=self._short(message.source), target=self._short(message.target)
+            )
+            for message in moment.messages
         ]
         return Step(
             at_ms=round(moment.at_ns / NS_PER_MS),
             text=self._short(moment.text),
             members=tuple(members),
-            messages=tuple(each for each in messages if {each.source, each.target} <= drawn),
+            messages=tuple(message for message in messages if {message.source, message.target} <= drawn),
             cut=tuple(sorted({link for link in self._cut(moment.at_ns) if set(link) <= drawn})),
             state=self._with_short_names(state),
         )
@@ -113,9 +116,11 @@ class Pictures:
         return (at_ms - self._zero_ms) * NS_PER_MS
 
     def _with_short_names(self, state: Sequence[Panel]) -> tuple[Panel, ...]:
-        """Any text of any kind of panel may name a member, and JSON escapes nothing in a pod's name."""
+        """Shortens the members' names in every text of the panels, by way of JSON, which does not escape
+        them.
+        """
         text = self._short(msgspec.json.encode(state).decode())
         return msgspec.json.decode(text, type=tuple[Panel, ...])
 
     def _short(self, text: str) -> str:
-        return self._any_name.sub(lambda found: self._names[found[0]], text)
+        return self._any_name.sub(lambda match: self._names[match[0]], text)

@@ -23,7 +23,7 @@ _MEASURED: Final = "The lab examines the whole run."
 
 
 def manifest_of(live: Live, library: Path) -> Document:
-    """The library's scenario with the lesson's settings. Raises CourseError."""
+    """Returns the library's scenario with the lesson's settings applied. Raises CourseError."""
     file = library / f"{live.scenario}.yaml"
     try:
         manifest = vary(parse_value(file.read_text("utf-8"), file.name), live.set)
@@ -34,41 +34,45 @@ def manifest_of(live: Live, library: Path) -> Document:
     # The lesson's second run needs the same names, whatever the verdict of the first.
     manifest["spec"]["cleanup"] = "always"
     if live.set:
-        # Their commands would lack the lesson's settings.
+        # The commands of the alternatives would lack the lesson's settings.
         manifest["spec"].pop("alternatives", None)
     return manifest
 
 
 def is_run_of(record: RunRecord, manifest: Document) -> bool:
-    """Whether a run had this scenario's systems, load and faults."""
+    """Returns whether a run had this scenario's name, systems, load and faults."""
     if record.scenario != manifest["metadata"]["name"]:
         return False
-    wanted, ran = effective(manifest["spec"]), effective(record.spec)
-    return all(wanted.get(field) == ran.get(field) for field in _EXPERIMENT)
+    expected_spec, actual_spec = effective(manifest["spec"]), effective(record.spec)
+    return all(expected_spec.get(field) == actual_spec.get(field) for field in _EXPERIMENT)
 
 
 def for_lesson(run: Run, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
-    """Adds the settings to a run of the lesson, and the command that runs its scenario alone."""
+    """Returns the run with the lesson's settings, and with the command that runs its scenario alone."""
     live = lesson.scenario(settings)
-    options = [word for setting in live.set for word in ("--set", setting)]
+    options: list[str] = []
+    for setting in live.set:
+        options += ["--set", setting]
     command = shlex.join(["faultlab", "run", live.scenario, *options])
     steps = _framed(run, lesson) if lesson.simulated else run.steps
     return msgspec.structs.replace(run, settings=lesson.resolve(settings), command=command, steps=steps)
 
 
 def _framed(run: Run, lesson: Lesson) -> tuple[Step, ...]:
-    """The steps for a lesson that was written for the simulator, where a few named people act.
+    """Returns a real run's steps for a lesson that was written for the simulator, where named people act.
 
-    No choice among thousands of real requests is sure to answer its question about what happened, so a last
-    step has the facts that decide the answer.
+    No selection from thousands of real requests is sure to answer the lesson's question. So an added last
+    step states the facts that decide the answer.
     """
     first, *others = run.steps
     text = f"{_MANY_CLIENTS} {lesson.live.differs if lesson.live else ''}"
-    asked = {name for answer in lesson.observation.answers for name in conditions.names_in(answer.when)}
+    deciding_facts: set[str] = set()
+    for answer in lesson.observation.answers:
+        deciding_facts.update(conditions.names_in(answer.when))
     measured = [
         f"{fact.title}: {texts.show(run.facts[name], fact.unit)}."
         for name, fact in facts.declared().items()
-        if name in asked and name in run.facts
+        if name in deciding_facts and name in run.facts
     ]
     return (
         msgspec.structs.replace(first, text=" ".join(text.split())),

@@ -21,14 +21,19 @@ class Sent(NamedTuple):
 
     statement: Statement
     reads: Sequence[tuple[str, list[str]]] = ()
-    """Each list with the entries that it returned."""
+    """The key of each list that it read, with the entries that it got."""
     writes: str | None = None
+    """The key of the list that it wrote, if any."""
 
 
 def statements_of(
     transaction: Operation, name: str, settings: TransactionSettings, followed: Collection[str]
 ) -> Iterator[Sent]:
-    """From BEGIN to the end. `followed` are the lists that the example's transactions write."""
+    """Yields a transaction's statements from BEGIN to its end.
+
+    `name` is the transaction's label, and `followed_keys` are the lists that the example's transactions
+    write.
+    """
     begin = sql.begin(settings.isolation, reads_only=not transaction.is_write)
     yield Sent(Statement(transaction=name, sql=begin))
     steps = transaction.result or transaction.value or ()
@@ -52,13 +57,13 @@ def statements_of(
 
 
 def _read(name: str, key: str, entries: list[str] | None, locking: bool) -> Sent:
-    """`entries` is None in an aborted transaction, whose results the history does not have."""
+    """Builds a read of one list. `entries` is None in an aborted transaction, whose results are unknown."""
     list_name, query = _short(key), _filled(sql.select(1, locking=locking), _quoted(_short(key)))
     if entries is None:
-        what = {"account": "the balance", "alice": "Alice's row", "bob": "Bob's row"}.get(
+        subject = {"account": "the balance", "alice": "Alice's row", "bob": "Bob's row"}.get(
             list_name, list_name
         )
-        return Sent(Statement(transaction=name, text=f"reads {what}", sql=query), [(key, [])])
+        return Sent(Statement(transaction=name, text=f"reads {subject}", sql=query), [(key, [])])
     amount = _amount(entries)
     text = {
         "account": f"reads a balance of {amount}",
@@ -69,7 +74,7 @@ def _read(name: str, key: str, entries: list[str] | None, locking: bool) -> Sent
 
 
 def _snapshot(reader: Operation, name: str, followed: Collection[str]) -> Sent:
-    """One statement reads all lists. Only its columns for the followed ones are shown."""
+    """Builds the one statement that reads all lists. It shows only the columns of the followed lists."""
     reads = [(key, entries) for _, key, entries in reader.result if key in followed]
     query = _filled(sql.select(len(reads), locking=False), *(_quoted(_short(key)) for key, _ in reads))
     statement = Statement(
@@ -100,6 +105,7 @@ def _write(name: str, key: str, entry: str, steps: Sequence[Any], settings: Tran
 
 
 def _audit(steps: Sequence[Any]) -> tuple[str, Tone]:
+    """Returns the text and tone for an audit, which compares the debits and the credits that it read."""
     (_, _, debits), (_, _, paid) = steps
     if len(debits) == len(paid):
         return "finds that the total is right", "good"
@@ -108,7 +114,7 @@ def _audit(steps: Sequence[Any]) -> tuple[str, Tone]:
 
 
 def _filled(statement: str, *parameters: str) -> str:
-    return re.sub(r"\$(\d+)", lambda found: parameters[int(found[1]) - 1], statement)
+    return re.sub(r"\$(\d+)", lambda match: parameters[int(match[1]) - 1], statement)
 
 
 def _short(key: str) -> str:
@@ -120,7 +126,10 @@ def _quoted(text: str) -> str:
 
 
 def _stored(entries: Sequence[str]) -> str:
-    """The value of a row. A list without entries has no row yet."""
+    """Formats the last entries of a list as the SQL value of its row.
+
+    A list without entries has no row yet.
+    """
     text = "".join(f"{entry}," for entry in entries[-_LAST_ENTRIES:])
     return _quoted(f"…{text}" if len(entries) > _LAST_ENTRIES else text) if entries else "NULL"
 

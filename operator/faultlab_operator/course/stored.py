@@ -1,7 +1,7 @@
 """Turns a run's directory into the `Run` that a lesson shows.
 
-`python -m faultlab_operator.course.stored DIR` writes it to its output as JSON, or exits 2 with a sentence.
-The operator calls that, because its loop must not wait.
+`python -m faultlab_operator.course.stored DIR` prints the `Run` as JSON, or exits 2 with a message. The
+operator calls it as a subprocess, so that its event loop is not blocked.
 """
 
 import sys
@@ -31,7 +31,10 @@ from faultlab_operator.systems.course import HEAL_NS, FinishedRun, Injected, Tea
 
 
 def run_of(directory: Path) -> Run:
-    """`scenarios.for_lesson` adds the rest. Raises CourseError for a run that can teach nothing."""
+    """Converts the run in a directory to a lesson's `Run`, which `adapt_to_lesson` then completes.
+
+    Raises CourseError if the run cannot be used for a lesson.
+    """
     try:
         stored = Recorded(directory)
         verdict = _trustworthy(stored.verdict)
@@ -55,7 +58,7 @@ def run_of(directory: Path) -> Run:
         faults=faults,
     )
     teaching = teaching_of(kind)
-    pictures = Pictures(stored, system, run, teaching)
+    step_builder = Pictures(stored, system, run, teaching)
     facts = _of_clients(run) if record.has_load else {}
     if loaded.rivals:
         # Which writes are lost is decided only when somebody picks one of the leaders.
@@ -68,30 +71,33 @@ def run_of(directory: Path) -> Run:
         origin="live",
         settings={},
         facts=facts,
-        steps=tuple(_steps(run, record, teaching, pictures)),
+        steps=tuple(_steps(run, record, teaching, step_builder)),
         series=(write_rate(operations),) if record.has_load else (),
         programs=verdict.programs,
     )
 
 
 def _steps(run: FinishedRun, record: RunRecord, teaching: Teaching, pictures: Pictures) -> Iterator[Step]:
-    key, answers = FollowedKey(run), Answers(run, pictures.restarts())
+    followed_key, client_panels = FollowedKey(run), Answers(run, pictures.restarts())
     settings = Transactions.model_validate(
         (record.spec.get("load") or {}).get("transactions") or {}
     ).settings()
     transactions = FollowedTransactions(run, settings)
-    for moment in moments_of(run, teaching, pictures, [*key.moments(), *transactions.moments()]):
-        state = transactions.state(moment.at_ns) or list(teaching.state(run, moment.at_ns))
-        # Of somebody else's servers the lab has only the answers. A short lag also shows best in them.
+    for cue in moments_of(run, teaching, pictures, [*followed_key.moments(), *transactions.moments()]):
+        state = transactions.state(cue.at_ns) or list(teaching.state(run, cue.at_ns))
+        # For third-party servers, the lab knows only what clients saw. A short lag also shows best there.
         if not state:
-            state = [*key.state(moment.at_ns), *answers.state(moment.at_ns)]
+            state = [*followed_key.state(cue.at_ns), *client_panels.state(cue.at_ns)]
         elif record.weak_reads:
-            state += key.state(moment.at_ns)
-        yield pictures.step(moment, state)
+            state += followed_key.state(cue.at_ns)
+        yield pictures.step(cue, state)
 
 
 def _trustworthy(verdict: VerdictDocument | None) -> VerdictDocument:
-    """A Fail is a lesson too: many settings are there to break a promise."""
+    """Returns the verdict, or raises CourseError if it is missing, Inconclusive or of an aborted run.
+
+    A Fail is accepted, because many of a lesson's settings are meant to break a guarantee.
+    """
     if verdict is None:
         raise CourseError("the run has no verdict, so it cannot show this lesson")
     if verdict.verdict == "Inconclusive" or verdict.aborted:
@@ -101,14 +107,14 @@ def _trustworthy(verdict: VerdictDocument | None) -> VerdictDocument:
 
 
 def _is_reported(event: RunEvent) -> bool:
-    """By a member: as an event of its own, or as the counters that the lab asked it for."""
+    """Returns whether the event comes from a member, either by itself or as counters that the lab polled."""
     return event.source == "member" or event.type in StatusSample.EVENTS
 
 
 def _injected(record: RunRecord) -> Iterator[Injected]:
     for fault in record.faults:
         if fault.injected_at and fault.healed_at:
-            # A fault that waits for a moment acts on a member only after it was injected.
+            # A fault that waits for a failpoint acts on a member only after it was injected.
             start_ns = max(history_ns(record, at) for at in (fault.injected_at, *fault.onsets.values()))
             if fault.action == "kill" and not fault.when:
                 # Others notice a kill before the agent has confirmed it.
@@ -134,6 +140,7 @@ def _of_clients(run: FinishedRun) -> dict[str, Value]:
 
 
 def _of_cut_off_members(run: FinishedRun, cut: Injected) -> dict[str, Value]:
+    """Returns how many writes and reads succeeded at the cut-off members during a partition."""
     served = [
         operation
         for operation in run.operations

@@ -1,7 +1,7 @@
 """The key that operator and agents share, in the Secret `faultlab-agent` of the operator's namespace.
 
-The operator makes it at its first start; the agents' pods wait until it is there, and mount it. A Secret
-that exists is never overwritten: agents may be running with what it says.
+The operator creates the Secret at its first start; the agents' pods wait for it, and mount it. An existing
+Secret is never overwritten, because agents may be running with its key.
 """
 
 import asyncio
@@ -21,7 +21,7 @@ REREAD_S: Final = 2.0
 
 
 class AgentKey:
-    """The key as this process knows it; `establish` first."""
+    """This process's copy of the agents' key. Call `establish` before using it."""
 
     def __init__(self, kube: KubeClient, clock: Clock, namespace: str) -> None:
         self._kube = kube
@@ -33,11 +33,11 @@ class AgentKey:
 
     @property
     def value(self) -> str:
-        """Empty before `establish`."""
+        """The key; empty before `establish`."""
         return self._value
 
     async def establish(self) -> None:
-        """Reads the Secret, or makes it with a random key. Raises SecretUnusable, KubeError."""
+        """Reads the Secret, or creates it with a random key. Raises SecretUnusable or KubeError."""
         try:
             secret = await self._kube.get("Secret", self._namespace, SECRET)
         except NotFound:
@@ -46,9 +46,10 @@ class AgentKey:
         self._value = usable_key(secret, self._namespace)
 
     async def renew(self, refused: str) -> bool:
-        """Whether there is another key than the one that an agent refused.
+        """Reads the Secret again after an agent refused a key, and returns whether the key is now a different
+        one.
 
-        Reads the Secret again, at most every REREAD_S; one that cannot be read leaves things as they are.
+        The Secret is read at most every `REREAD_S`. If it cannot be read, the key stays as it is.
         """
         async with self._reading:
             if self._value == refused and self._clock.monotonic() - self._read_at >= REREAD_S:
@@ -61,20 +62,20 @@ class AgentKey:
             return self._value != refused
 
     async def _make(self) -> dict[str, Any]:
-        """Creates the Secret; if another process was faster, gives that one's."""
+        """Creates and returns the Secret. If another process was faster, returns that process's Secret."""
         labels = {"app.kubernetes.io/part-of": "faultlab", "app.kubernetes.io/managed-by": "faultlab"}
         try:
-            made = await self._kube.create(
+            secret = await self._kube.create(
                 new_secret({"name": SECRET, "namespace": self._namespace, "labels": labels})
             )
         except Conflict:
             return await self._kube.get("Secret", self._namespace, SECRET)
         log.info("created the agents' key: Secret %s/%s", self._namespace, SECRET)
-        return made
+        return secret
 
 
 def usable_key(secret: dict[str, Any], namespace: str) -> str:
-    """The key that a Secret holds. Raises SecretUnusable."""
+    """Returns the key in the agents' Secret. Raises SecretUnusable if there is no usable one."""
     key = text_in(secret)
     if key is not None:
         return key

@@ -1,11 +1,10 @@
 """The operator's client of the API server: a few verbs on plain dicts.
 
-Objects stay dicts: the `kubernetes` package's models of every kind would take tens of megabytes.
-API paths come from our own table, so no discovery is needed.
+Objects stay dicts: the `kubernetes` package's models of every kind would take tens of megabytes. API paths
+come from our own table, so no discovery is needed.
 
-Every request except for a log ends within TIMEOUT_S, and a call that did not do what it says raises a
-KubeError. Nothing is sent again but what a newer token lets through: reconcilers are level-triggered, and
-their queue backs off.
+Every request except for a log ends within TIMEOUT_S, and a failed call raises a KubeError. The only retry is
+after a 401, with a newer token: reconcilers are level-triggered, and their queue backs off.
 """
 
 import asyncio
@@ -34,16 +33,19 @@ TIMEOUT_S: Final = 10.0
 MAX_LOG_CONNECTIONS: Final = 256
 FIELD_MANAGER: Final = "faultlab-operator"
 _BUDGET: Final = re.compile(r"The disruption budget (\S+) (?!is still being processed)")
-"""Only the message of a refused eviction names the budget. One that is being processed has not decided."""
+"""Finds the PodDisruptionBudget in the message of a refused eviction, the only place that names it.
+
+A budget that is still being processed has not refused anything.
+"""
 
 Object = dict[str, Any]
 
 
 class KubeClient:
-    """Use as an async context manager. Answers to writes go into the cache at once.
+    """A client of the API server, to be used as an async context manager.
 
-    While `may_write` says no, every write raises LeadershipLost instead of being sent.
-    The client knows the built-in kinds and those in `custom_resources`.
+    Responses to writes go into the cache at once. While `may_write` returns False, every write raises
+    LeadershipLost instead of being sent. The client knows the built-in kinds and those in `custom_resources`.
     """
 
     def __init__(
@@ -78,7 +80,7 @@ class KubeClient:
         return str((await self._call("GET", "/version"))["gitVersion"])
 
     async def get(self, kind: str, namespace: str, name: str) -> Object:
-        """One object. Raises NotFound."""
+        """Fetches one object from the API server. Raises NotFound."""
         return await self._call("GET", self._resources[kind].path(namespace, name))
 
     async def list(
@@ -89,14 +91,16 @@ class KubeClient:
         *,
         fields: str = "",
     ) -> list[Object]:
-        """All objects of a kind, with `kind` and `apiVersion` filled in. Raises NotFound for an
-        unknown kind. `fields` is a field selector."""
+        """Fetches all objects of a kind, with `kind` and `apiVersion` filled in.
+
+        `fields` is a field selector. Raises NotFound if the API server does not know the kind.
+        """
         info = self._resources[kind]
         selector = ",".join(f"{key}={value}" for key, value in (labels or {}).items())
         selectors = {"labelSelector": selector, "fieldSelector": fields}
         query = {name: value for name, value in selectors.items() if value}
-        answer = await self._call("GET", info.path(namespace), query=query)
-        return [{"apiVersion": info.api_version, "kind": kind, **item} for item in answer["items"]]
+        listing = await self._call("GET", info.path(namespace), query=query)
+        return [{"apiVersion": info.api_version, "kind": kind, **obj} for obj in listing["items"]]
 
     @asynccontextmanager
     async def open_log(
@@ -149,7 +153,8 @@ class KubeClient:
     async def try_out(self, obj: Mapping[str, Any]) -> None:
         """Validates the object with a dry-run create.
 
-        Raises Refused for one that is wrong or has unknown fields. One of its name may be there.
+        Raises Refused if the object is invalid or has unknown fields. An existing object of that name is no
+        error.
         """
         path = self._resources[obj["kind"]].path(obj["metadata"].get("namespace"))
         query = {"fieldManager": FIELD_MANAGER, "dryRun": "All", "fieldValidation": "Strict"}
@@ -157,8 +162,10 @@ class KubeClient:
             await self._call("POST", path, body=obj, query=query)
 
     async def replace(self, obj: Mapping[str, Any]) -> Object:
-        """Puts the object in the place of the version that its `metadata.resourceVersion` names. Raises
-        Conflict if that is not the newest, NotFound if there is none."""
+        """Replaces the version of the object that its `metadata.resourceVersion` names.
+
+        Raises Conflict if that version is not the newest, and NotFound if the object does not exist.
+        """
         metadata = obj["metadata"]
         path = self._resources[obj["kind"]].path(metadata.get("namespace"), metadata["name"])
         return await self._write("PUT", path, obj, query={"fieldManager": FIELD_MANAGER})
@@ -171,7 +178,7 @@ class KubeClient:
         patch: Mapping[str, Any],
         subresource: str | None = None,
     ) -> Object:
-        """A merge patch. Raises NotFound."""
+        """Applies a merge patch, and returns the patched object. Raises NotFound."""
         return await self._write(
             "PATCH",
             self._resources[kind].path(namespace, name, subresource),
@@ -183,18 +190,17 @@ class KubeClient:
     async def patch_status(
         self, kind: str, namespace: str, name: str, status: Mapping[str, Any], *, uid: str
     ) -> bool:
-        """Makes `status` the whole status of the object with this uid; says whether anything was written.
+        """Replaces the whole status of the object with this uid, and returns whether anything was written.
 
-        Compares with the cached object first, so that an unchanged status costs no request. An
-        object that is gone is no error, whether or not it has a successor of its name, which is not
-        given this status: there is nothing left to say.
+        The status is first compared with the cached one, so an unchanged status costs no request. If the
+        object is gone, nothing is written and nothing raised, even if a new object has its name.
         """
-        known = self._cache.get(kind, namespace, name)
-        if known is not None and known["metadata"].get("uid") != uid:
+        cached = self._cache.get(kind, namespace, name)
+        if cached is not None and cached["metadata"].get("uid") != uid:
             return False
-        if known is not None and not merge_patch(known.get("status") or {}, status):
+        if cached is not None and not merge_patch(cached.get("status") or {}, status):
             return False
-        # A merge patch cannot ask: what it says of metadata is nothing to a custom resource's status.
+        # A merge patch cannot check the uid, because a custom resource's status subresource ignores metadata.
         patch = [
             {"op": "test", "path": "/metadata/uid", "value": uid},
             {"op": "add", "path": "/status", "value": status},
@@ -211,14 +217,14 @@ class KubeClient:
             if await self._is_gone(kind, namespace, name, uid):
                 return False
             raise
-        now = self._cache.get(kind, namespace, name)
-        if now is not None and now["metadata"].get("uid") == uid:
+        current = self._cache.get(kind, namespace, name)
+        if current is not None and current["metadata"].get("uid") == uid:
             # Otherwise a watch has since reported its deletion, and perhaps its successor.
             self._cache.put(written)
         return True
 
     async def _is_gone(self, kind: str, namespace: str, name: str, uid: str) -> bool:
-        """Whether there is no object with this uid any more."""
+        """Returns whether the object with this uid no longer exists."""
         try:
             return bool((await self.get(kind, namespace, name))["metadata"].get("uid") != uid)
         except NotFound:
@@ -233,8 +239,10 @@ class KubeClient:
         uid: str | None = None,
         grace_seconds: int | None = None,
     ) -> bool:
-        """Deletes the object, and its children in the background; False if it was not there (or, with
-        `uid`, is another one by now)."""
+        """Deletes the object, and its children in the background.
+
+        Returns False if the object does not exist, or if `uid` is given and the object has another one.
+        """
         body = wire.deletion(uid, grace_seconds)
         try:
             await self._call("DELETE", self._resources[kind].path(namespace, name), body=body)
@@ -256,7 +264,7 @@ class KubeClient:
         try:
             await self._call("POST", self._resources["Pod"].path(namespace, name, "eviction"), body=body)
         except (NotFound, Conflict) as error:
-            # A conflict may also be one over the budget's count.
+            # A conflict can also concern the budget's count, so check whether the pod is really gone.
             pods = await self._call(
                 "GET",
                 self._resources["Pod"].path(namespace),
@@ -272,8 +280,10 @@ class KubeClient:
         return None
 
     async def create_event(self, involved: Mapping[str, Any], kind: str, reason: str, message: str) -> None:
-        """A Kubernetes Event about an object; `kind` is Normal or Warning. Rate-limited, and never
-        raises: an Event that cannot be written is logged."""
+        """Posts a Kubernetes Event about an object. `kind` is Normal or Warning.
+
+        Events are rate-limited. This never raises: an Event that cannot be written is logged.
+        """
         await self._events.record(involved, kind, reason, message)
 
     async def _write(
@@ -285,11 +295,12 @@ class KubeClient:
         content_type: str = "application/json",
         query: Mapping[str, str] | None = None,
     ) -> Object:
-        answer = await self._call(method, path, body=body, content_type=content_type, query=query)
-        kind = answer.get("kind", "")
-        if kind in self._watched and is_ours(kind, answer["metadata"].get("labels")):
-            self._cache.put(answer)
-        return answer
+        """Sends a write request, and caches the resulting object if the cache keeps such objects."""
+        obj = await self._call(method, path, body=body, content_type=content_type, query=query)
+        kind = obj.get("kind", "")
+        if kind in self._watched and is_ours(kind, obj["metadata"].get("labels")):
+            self._cache.put(obj)
+        return obj
 
     async def _call(
         self,
@@ -300,6 +311,10 @@ class KubeClient:
         content_type: str = "application/json",
         query: Mapping[str, str] | None = None,
     ) -> Object:
+        """Sends a request and returns its decoded response.
+
+        Retries once after a 401, if there is a newer token.
+        """
         request = Request(method, path, query or {}, body, content_type, TIMEOUT_S)
         authorization = self._connection.authorization
         try:
@@ -322,15 +337,15 @@ class KubeClient:
             ) from error
         if not 200 <= response.status < 300:
             raise _failure(method, path, response)
-        answer: Object = json.loads(response.body)
-        return answer
+        document: Object = json.loads(response.body)
+        return document
 
     async def _send(self, request: Request, credential: Credential) -> Response:
         if self._sender is None:
             raise Unavailable(0, "Closed", "the operator's API client was used before it was opened")
         if request.method != "GET" and not self._may_write():
-            what = f"{request.method} {request.path}"
-            raise LeadershipLost(f"{what} was not sent: this operator is not the leader")
+            request_line = f"{request.method} {request.path}"
+            raise LeadershipLost(f"{request_line} was not sent: this operator is not the leader")
         return await self._sender.send(request, credential.headers)
 
 
@@ -339,10 +354,10 @@ def _failure(method: str, path: str, refusal: Response) -> KubeError:
     status = wire.refusal(refusal.body)
     reason = status.get("reason") or refusal.reason
     text = f"{method} {path}: {refusal.status} {reason}: {status.get('message', '')}"
-    # 401 is not the object's fault: it ends with the next token, and is an outage until then.
+    # A 401 is not the object's fault. It ends with the next token, and counts as an outage until then.
     for codes, error in (((404, 410), NotFound), ((409,), Conflict), ((400, 403, 405, 422), Refused)):
         if refusal.status in codes:
             return error(refusal.status, reason, text)
     causes = (status.get("details") or {}).get("causes") or ()
-    by_reason = {each.get("reason", ""): each.get("message", "") for each in causes}
+    by_reason = {cause.get("reason", ""): cause.get("message", "") for cause in causes}
     return Unavailable(refusal.status, reason, text, by_reason)

@@ -1,4 +1,4 @@
-"""Conditions as Kubernetes' API conventions have them."""
+"""Status conditions that follow Kubernetes' API conventions."""
 
 from datetime import datetime
 
@@ -17,9 +17,10 @@ def set_condition(
     generation: int | None = None,
     now: datetime,
 ) -> list[Condition]:
-    """A new list in which the condition `kind` says this; None is Unknown.
+    """Returns a copy of the list with the condition of type `kind` set. A `status` of None means Unknown.
 
-    lastTransitionTime is kept while the status stays the same. Order is kept; a new one goes last.
+    lastTransitionTime is kept while the status stays the same. The order is kept, and a new condition goes
+    last.
     """
     text = {True: "True", False: "False", None: "Unknown"}[status]
     before = next((condition for condition in conditions if condition.type == kind), None)
@@ -38,5 +39,5 @@ def set_condition(
 
 
 def condition_is(conditions: list[Condition], kind: str, status: str = "True") -> bool:
-    """Whether the condition exists and has this status."""
+    """Returns whether the condition of type `kind` exists and has this status."""
     return any(condition.type == kind and condition.status == status for condition in conditions)

@@ -1,8 +1,8 @@
 """Finds the API server and the credentials: in-cluster first, otherwise from a kubeconfig.
 
-Credentials expire (a cluster may end a token within the hour, and mounts a new one in time), so the
-operator's own client and kopf both ask for another when the API server refuses the one that they have. The
-client also renews a plugin's credential at its expiration, and kopf shares the certificate that results.
+Credentials expire: a cluster may end a token within the hour, and mounts a new one in time. So both the
+operator's client and kopf fetch new credentials when the API server refuses theirs. The client also renews a
+plugin's credential when it expires, and kopf shares the resulting certificate.
 """
 
 import dataclasses
@@ -20,7 +20,7 @@ class Connection:
     """The connection settings shared by the operator's client and kopf's watches."""
 
     def __init__(self, chosen: Chosen) -> None:
-        """Raises CredentialsError, OSError or ValueError for what cannot be used."""
+        """Raises CredentialsError, OSError or ValueError if the chosen context cannot be used."""
         self.server: str = chosen.cluster["server"].rstrip("/")
         self.proxy: str | None = chosen.cluster.get("proxy-url") or None
         secure = not self.server.startswith("http://")
@@ -31,10 +31,10 @@ class Connection:
 
 @dataclasses.dataclass(frozen=True, eq=False, kw_only=True)
 class Login(kopf.ConnectionInfo):  # type: ignore[misc]
-    """kopf's view of a connection as of one moment.
+    """A snapshot of the connection and its current credential, in the form that kopf needs.
 
-    Each is equal to itself alone: kopf never takes again what equals something that was refused, and ends
-    the operator when there is nothing else; but an API server also refuses good tokens, while it starts.
+    Instances are compared by identity. kopf never reuses a login that equals a refused one, and ends the
+    operator when it has no other. But an API server also refuses valid tokens while it starts.
     """
 
     credential: Credential
@@ -46,8 +46,10 @@ class Login(kopf.ConnectionInfo):  # type: ignore[misc]
 
     @classmethod
     def to(cls, connection: Connection, refused: Credential | None = None) -> "Login":
-        """Blocks while a credential plugin runs. `refused` is the previous result, if the API server rejected
-        it. Raises CredentialsError."""
+        """Returns a login with the current credential. Blocks while a credential plugin runs.
+
+        `refused` is the previous credential, if the API server rejected it. Raises CredentialsError.
+        """
         return cls(
             server=connection.server,
             proxy_url=connection.proxy,
@@ -57,7 +59,7 @@ class Login(kopf.ConnectionInfo):  # type: ignore[misc]
         )
 
     def as_http_headers(self) -> list[tuple[str, str]]:
-        """Pairs, because Impersonate-Group repeats; kopf passes them to aiohttp unchanged."""
+        """Returns the headers as pairs, because Impersonate-Group repeats. kopf passes them on unchanged."""
         return [*self.impersonation, *self.credential.headers.items()]
 
     def as_ssl_context(self) -> ssl.SSLContext:
@@ -65,10 +67,9 @@ class Login(kopf.ConnectionInfo):  # type: ignore[misc]
 
 
 def find_connection(environ: Mapping[str, str]) -> Connection:
-    """The connection for this process.
+    """Returns a connection from the pod's service account, or else from the kubeconfig.
 
-    Raises Unavailable with the locations searched if there is neither a service account nor a kubeconfig that
-    can be used.
+    Raises Unavailable, with the locations searched, if neither can be used.
     """
     try:
         return Connection(service_account(environ) or Configured(environ=environ).context(None))

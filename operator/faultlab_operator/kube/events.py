@@ -1,8 +1,8 @@
 """Posts rate-limited Kubernetes Events about the lab's objects.
 
-The same reason and message about the same object within AGGREGATE_S raises the first Event's
-count. An object gets BURST Events at once and then one each REFILL_S; further ones are dropped
-(members' own events, which verdicts rest on, do not pass through here).
+The same reason and message about the same object within AGGREGATE_S increments the first Event's count. An
+object may have BURST Events at once, and then one every REFILL_S; further ones are dropped. The members' own
+events, on which verdicts rest, do not pass through here.
 """
 
 import logging
@@ -23,7 +23,7 @@ AGGREGATE_S: Final = 600.0
 BURST: Final = 25
 REFILL_S: Final = 10.0
 REMEMBERED: Final = 512
-"""Events and objects remembered; the oldest are forgotten."""
+"""How many Events, and how many objects' token buckets, are remembered. The oldest are forgotten."""
 
 COMPONENT: Final = "faultlab-operator"
 
@@ -43,7 +43,7 @@ class _Budget:
 
 
 class ObjectWriter(Protocol):
-    """The part of the API client that the recorder needs."""
+    """The methods of the API client that the recorder needs."""
 
     async def create(self, obj: Mapping[str, Any]) -> object: ...
 
@@ -51,7 +51,7 @@ class ObjectWriter(Protocol):
 
 
 class EventRecorder:
-    """Writes Events through a client."""
+    """Posts Kubernetes Events, merging repeated ones and limiting their rate for each object."""
 
     def __init__(self, kube: ObjectWriter) -> None:
         self._kube = kube
@@ -59,37 +59,42 @@ class EventRecorder:
         self._budgets: OrderedDict[str, _Budget] = OrderedDict()
 
     async def record(self, involved: Mapping[str, Any], kind: str, reason: str, message: str) -> None:
-        """Posts an Event or raises the count of its like; drops it when its object had too many."""
+        """Posts an Event, or increments the count of an identical one.
+
+        Drops it if the object is over its limit.
+        """
         metadata = involved["metadata"]
         subject = str(metadata.get("uid") or f"{metadata.get('namespace')}/{metadata['name']}")
         if not self._allowed(subject):
             return
         now = time.monotonic()
-        like = (subject, reason, message)
-        before = self._posted.get(like)
+        event_key = (subject, reason, message)
+        previous = self._posted.get(event_key)
         try:
-            if before is not None and now - before.at < AGGREGATE_S:
-                before.count += 1
-                patch = {"count": before.count, "lastTimestamp": _seconds(datetime.now(UTC))}
-                await self._kube.patch("Event", before.namespace, before.name, patch)
+            if previous is not None and now - previous.at < AGGREGATE_S:
+                previous.count += 1
+                patch = {"count": previous.count, "lastTimestamp": _seconds(datetime.now(UTC))}
+                await self._kube.patch("Event", previous.namespace, previous.name, patch)
                 return
             name = f"{metadata['name']}.{secrets.token_hex(8)}"
             namespace = metadata.get("namespace") or "default"
             await self._kube.create(_event(involved, name, namespace, kind, reason, message))
-            _remember(self._posted, like, _Posted(namespace, name, 1, now))
+            _remember(self._posted, event_key, _Posted(namespace, name, 1, now))
         except (KubeError, LeadershipLost) as error:
-            self._posted.pop(like, None)
+            self._posted.pop(event_key, None)
             log.info("event %s about %s was not written: %s", reason, metadata["name"], error)
 
     def _allowed(self, subject: str) -> bool:
+        """Takes a token from the object's bucket, and returns whether one was available."""
         now = time.monotonic()
-        budget = self._budgets.get(subject) or _Budget(BURST, now)
-        tokens = min(BURST, budget.tokens + (now - budget.at) / REFILL_S)
+        bucket = self._budgets.get(subject) or _Budget(BURST, now)
+        tokens = min(BURST, bucket.tokens + (now - bucket.at) / REFILL_S)
         _remember(self._budgets, subject, _Budget(max(0.0, tokens - 1), now))
         return tokens >= 1
 
 
 def _remember(store: "OrderedDict[Any, Any]", key: Any, value: Any) -> None:
+    """Stores the value, and evicts the least recently stored entries beyond `MAX_REMEMBERED`."""
     store[key] = value
     store.move_to_end(key)
     while len(store) > REMEMBERED:

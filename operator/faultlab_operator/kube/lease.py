@@ -1,4 +1,4 @@
-"""The operator's leader lock: a Lease in its own namespace, kept as `core.leader` decides."""
+"""The operator's leader lock: reads and writes a Lease in its namespace, by the rules of `core.leader`."""
 
 import asyncio
 import logging
@@ -24,7 +24,7 @@ to respond, and a restart needs even more requests."""
 
 
 class LeaderLock:
-    """`acquire`, then `keep` for as long as it is needed, then `release`."""
+    """The lock that lets only one operator act. Call `acquire`, run `keep_renewed`, and finally `release`."""
 
     def __init__(self, kube: KubeClient, clock: Clock, namespace: str, identity: str) -> None:
         """The client must be one that may write without holding this lock."""
@@ -36,21 +36,20 @@ class LeaderLock:
 
     @property
     def held(self) -> bool:
-        """Whether this process leads at this moment, and may act."""
+        """Whether this process is the leader right now, and so may act."""
         return self._election.held(self._clock.monotonic())
 
     async def acquire(self) -> None:
-        """Waits until this process leads; logs the holder meanwhile. An API server that does not answer is
-        asked again."""
+        """Waits until this process is the leader, and logs who is meanwhile. Failed requests are retried."""
         while not self.held:
             try:
                 await self._read()
-                pause = self._election.pause(self._clock.monotonic())
-                if pause == 0:
+                wait_s = self._election.pause(self._clock.monotonic())
+                if wait_s == 0:
                     await self._write(self._election.claim(rfc3339(self._clock.now())))
                     continue
                 self._log_once(f"waiting for the leader lock: {self._holder()} holds it")
-                await asyncio.sleep(min(pause, POLL_S))
+                await asyncio.sleep(min(wait_s, POLL_S))
             except Conflict:
                 continue  # another candidate was faster: read the record
             except (KubeError, TimeoutError) as error:
@@ -59,34 +58,37 @@ class LeaderLock:
         log.info("leading as %s", self._election.identity)
 
     async def keep(self) -> NoReturn:
-        """Renews until cancelled. Raises LeadershipLost when another one was seen to lead, or when the lock
-        could not be renewed for GIVE_UP_S after it had run out.
+        """Renews the lock until cancelled.
 
-        In between `held` is false, so nothing is done; a renewal that succeeds then proves that nobody else
-        has written the Lease, and work resumes.
+        Raises LeadershipLost if another process has taken the lock, or if the lock could not be renewed for
+        `GIVE_UP_S` after it expired. During that time `is_held` is false, so the operator does nothing. A
+        renewal that then succeeds proves that nobody else has written the Lease, and work resumes.
         """
-        pause = RENEW_S
-        missing_since: float | None = None
+        delay_s = RENEW_S
+        expired_since: float | None = None
         while True:
-            await asyncio.sleep(pause)
-            pause = RENEW_S if await self._renew() else AGAIN_S
+            await asyncio.sleep(delay_s)
+            delay_s = RENEW_S if await self._renew() else AGAIN_S
             if self._election.lost():
                 raise LeadershipLost(f"the leader lock has gone to {self._holder()}: this operator exits")
             if self.held:
-                missing_since = None
+                expired_since = None
                 continue
             now = self._clock.monotonic()
-            if missing_since is None:
-                missing_since = now
+            if expired_since is None:
+                expired_since = now
                 log.warning("the leader lock was not renewed in time: reconciling is paused until it is")
-            if now - missing_since > GIVE_UP_S:
+            if now - expired_since > GIVE_UP_S:
                 raise LeadershipLost(
                     f"the leader lock could not be renewed for {GIVE_UP_S:g} s after it expired, and "
                     "another operator may hold it: this one exits"
                 )
 
     async def release(self) -> None:
-        """Lets a successor begin at once. One that cannot be reached is left to the duration."""
+        """Releases the lock, so that a successor can begin at once.
+
+        If the write fails, the lock just expires.
+        """
         record = self._election.resignation(rfc3339(self._clock.now()))
         if record is None or not self.held:
             return
@@ -98,8 +100,10 @@ class LeaderLock:
             )
 
     async def _renew(self) -> bool:
-        """Whether the API server accepted a renewal. An unanswered one may have been accepted too; the next
-        one then conflicts."""
+        """Sends one renewal, and returns whether the API server confirmed it.
+
+        A renewal without a response may have been accepted too. The next renewal then conflicts.
+        """
         try:
             await self._write(self._election.claim(rfc3339(self._clock.now())))
             return True
@@ -123,10 +127,10 @@ class LeaderLock:
         sent_at = self._clock.monotonic()
         async with asyncio.timeout(REQUEST_S):
             if record.version:
-                answer = await self._kube.replace(lease)
+                written = await self._kube.replace(lease)
             else:
-                answer = await self._kube.create(lease)
-        self._election.wrote(_record(answer), sent_at, self._clock.monotonic())
+                written = await self._kube.create(lease)
+        self._election.wrote(_record(written), sent_at, self._clock.monotonic())
 
     def _holder(self) -> str:
         return ("" if self._election.seen is None else self._election.seen.holder) or "nobody"

@@ -5,9 +5,9 @@ from typing import Any
 
 
 def merge_patch(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
-    """The smallest merge patch that turns `before` into `after`; empty if they are equal.
+    """Returns the smallest merge patch that turns `before` into `after`; empty if they are equal.
 
-    Lists are replaced whole, keys that `after` lacks are set to null.
+    Lists are replaced whole, and keys that `after` lacks are set to null.
     """
     patch: dict[str, Any] = {key: None for key in before if key not in after}
     for key, value in after.items():

@@ -13,9 +13,9 @@ class ResourceInfo(NamedTuple):
     namespaced: bool = True
 
     def path(self, namespace: str | None, name: str | None = None, subresource: str | None = None) -> str:
-        """The URL path of a collection, an object or its subresource."""
-        within = namespace if self.namespaced else None
-        return wire.path(self.api_version, self.plural, within, name, subresource)
+        """Returns the URL path of a collection, an object or its subresource."""
+        path_namespace = namespace if self.namespaced else None
+        return wire.path(self.api_version, self.plural, path_namespace, name, subresource)
 
 
 _ADMISSION: Final = "admissionregistration.k8s.io/v1"
@@ -45,7 +45,7 @@ BUILT_IN: Final[dict[str, ResourceInfo]] = {
 }
 
 WATCHED_BUILT_IN: Final = ("Namespace", "StatefulSet", "Pod")
-"""The built-in kinds that the cache holds. Pods and StatefulSets only where `is_ours` says so."""
+"""The built-in kinds that the cache holds. Pods and StatefulSets are filtered: see `is_ours`."""
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
 APP_NAME: Final = "app.kubernetes.io/name"
@@ -53,7 +53,7 @@ AGENT_APP: Final = "faultlab-agent"
 
 
 def is_ours(kind: str, labels: "dict[str, str] | None") -> bool:
-    """Whether the cache keeps an object: of pods and StatefulSets only the lab's own and the agents."""
+    """Returns False for a Pod or StatefulSet that is neither the lab's own nor an agent, else True."""
     if kind not in ("Pod", "StatefulSet"):
         return True
     labels = labels or {}

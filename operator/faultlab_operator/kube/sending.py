@@ -1,7 +1,7 @@
 """Sends one request to the API server.
 
-The `kubernetes` package does that, with the asyncio half that it has had since version 37. The lab may be
-installed into a project that pins an older one; there, aiohttp sends the same request by itself.
+The `kubernetes` package sends it if it has its asyncio half, which came with version 37. The lab may be
+installed into a project that pins an older version; there, aiohttp sends the same request directly.
 """
 
 import json
@@ -34,13 +34,19 @@ class Response(NamedTuple):
 
 class Sender(Protocol):
     async def send(self, request: Request, headers: dict[str, str]) -> Response:
-        """Returns refusals too. Raises aiohttp.ClientError, TimeoutError or OSError without an answer."""
+        """Returns the response, even one with an error status.
+
+        Raises aiohttp.ClientError, TimeoutError or OSError if there is no response.
+        """
 
     async def close(self) -> None: ...
 
 
 def sender_for(connection: Connection, user_agent: str) -> Sender:
-    """Call this in the event loop that will send."""
+    """Returns a LibrarySender if `kubernetes` has its asyncio half, and otherwise an AiohttpSender.
+
+    Call this in the event loop that will send the requests.
+    """
     if find_spec("kubernetes.aio") and find_spec("kubernetes.aio.dynamic"):
         return LibrarySender(connection, user_agent)
     return AiohttpSender(connection, user_agent)
@@ -56,6 +62,8 @@ def create_session(connection: Connection, user_agent: str, max_connections: int
 
 
 class LibrarySender:
+    """Sends requests through the asyncio dynamic client of the `kubernetes` package."""
+
     def __init__(self, connection: Connection, user_agent: str) -> None:
         from kubernetes.aio.client import ApiClient, Configuration
         from kubernetes.aio.dynamic import DynamicClient
@@ -97,6 +105,8 @@ class LibrarySender:
 
 
 class AiohttpSender:
+    """Sends requests with aiohttp alone, for versions of `kubernetes` before 37."""
+
     def __init__(self, connection: Connection, user_agent: str) -> None:
         self._server = connection.server
         self._session = create_session(connection, user_agent, MAX_CONNECTIONS)

@@ -1,4 +1,4 @@
-"""Secrets that hold one random key, which the operator makes once and never overwrites."""
+"""Secrets that hold one random key, which the operator creates once and never overwrites."""
 
 import base64
 import binascii
@@ -13,7 +13,7 @@ RANDOM_BYTES: Final = 32
 
 
 def new_secret(metadata: Mapping[str, Any]) -> dict[str, Any]:
-    """A Secret with a fresh key of printable characters."""
+    """Returns the manifest of a Secret with a new random key of printable characters."""
     key = base64.b64encode(secrets.token_hex(RANDOM_BYTES).encode()).decode()
     return {
         "apiVersion": "v1",
@@ -25,8 +25,7 @@ def new_secret(metadata: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def bytes_in(secret: Mapping[str, Any]) -> bytes | None:
-    """The key that a Secret holds, every byte of it as a mounted file shows it; None where it has none that
-    is long enough."""
+    """Returns the Secret's key exactly as a mounted file shows it, or None if it is missing or too short."""
     try:
         key = base64.b64decode((secret.get("data") or {}).get(FIELD) or "", validate=True)
     except (binascii.Error, ValueError):
@@ -35,7 +34,7 @@ def bytes_in(secret: Mapping[str, Any]) -> bytes | None:
 
 
 def text_in(secret: Mapping[str, Any]) -> str | None:
-    """The key as text, for a header; None where it has none that can be used so."""
+    """Returns the Secret's key as text for an HTTP header, or None if it is not usable as such."""
     try:
         key = (bytes_in(secret) or b"").decode("ascii").strip()
     except UnicodeDecodeError:
@@ -44,7 +43,7 @@ def text_in(secret: Mapping[str, Any]) -> str | None:
 
 
 def secret_problem(secret: Mapping[str, Any], wanted: str) -> str:
-    """Why no key is available, as the end of a sentence."""
+    """Says why the Secret has no usable key, in words that follow its name: "has no `key`"."""
     if not (secret.get("data") or {}).get(FIELD):
         return f"has no `{FIELD}`"
     return f"has a `{FIELD}` without {SHORTEST} {wanted}"

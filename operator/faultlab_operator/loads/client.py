@@ -1,4 +1,4 @@
-"""The part of a LoadTest's spec that names the user's own client of a store."""
+"""The section of a LoadTest's spec that names the user's own client of a store."""
 
 from collections.abc import Mapping
 from typing import Annotated, ClassVar, Final
@@ -106,29 +106,31 @@ class Client(Model):
     )
 
     def as_locustfile(self) -> Locustfile:
-        """Its files, packages and variables travel as those of a Locust file do."""
+        """Returns the client as a `Locustfile`, since its files, packages and variables are sent the same
+        way.
+        """
         path = self.path or (DEFAULT_FILE if self.config_map is None else self.config_map.key)
         return Locustfile.model_validate(self.wire() | {"path": path})
 
 
 _DEFAULT_MIX: Final = {"read": 50, "write": 50}
-"""What the API server makes of a mix that was left out."""
+"""The mix that the API server fills in if the spec has none."""
 
 
 def weights_of(workload: str, mix: Mapping[str, int | None]) -> dict[str, int] | None:
     """Returns the weights of the workload's operations; None if the mix was left out."""
-    written = {f: weight for f, weight in mix.items() if weight is not None}
-    if {f: weight for f, weight in written.items() if weight or f in _OF_CLIENTS} == _DEFAULT_MIX:
+    given = {f: weight for f, weight in mix.items() if weight is not None}
+    if {f: weight for f, weight in given.items() if weight or f in _OF_CLIENTS} == _DEFAULT_MIX:
         return None
     defaults = CLIENT_WORKLOADS[workload].weights
-    weights = {f: written.get(f, default) for f, default in defaults.items()}
+    weights = {f: given.get(f, default) for f, default in defaults.items()}
     if weights.get("txn") == 0:  # The API server's default, and without it nothing is tested.
         weights["txn"] = defaults["txn"]
     return weights
 
 
 _OF_CLIENTS: Final = {"add": "set", "enqueue": "queue", "dequeue": "queue", "send": "log", "poll": "log"}
-"""The operations that only a client has, each with its workload."""
+"""The operations that only a user's own client has, each with its workload."""
 _OF_THE_LAB: Final = ("append", "incr", "propose", "delete", "update", "order", "cancel")
 
 WITH_A_CLIENT: Final = (
@@ -155,7 +157,9 @@ WITH_A_CLIENT: Final = (
         "(self.mix.cas == 0 || self.workload == 'register') && "
         "(self.mix.txn == 0 || self.workload == 'list-append')))",
         "the mix has an operation of another workload: write "
-        + "; ".join(f"{', '.join(each.weights)} for {name}" for name, each in CLIENT_WORKLOADS.items()),
+        + "; ".join(
+            f"{', '.join(definition.weights)} for {name}" for name, definition in CLIENT_WORKLOADS.items()
+        ),
     ),
 )
 """The rules of a LoadTest's spec that concern the user's own client."""

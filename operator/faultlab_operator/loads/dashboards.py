@@ -28,11 +28,11 @@ class Dashboard(NamedTuple):
 
 
 def find_dashboard(cache: Cache, system: Key) -> Dashboard | None:
-    """Returns None if the system has no dashboard, or if the pod of that name is not the system's own."""
+    """Returns the system's dashboard; None if it has none, or if the pod of that name is not the system's."""
     manifest = cache.get(*system) if system.kind in SYSTEMS else None
-    if manifest is None or (name_of := SYSTEMS[system.kind].clients.dashboard) is None:
+    if manifest is None or (get_dashboard_name := SYSTEMS[system.kind].clients.dashboard) is None:
         return None
-    name = name_of(system.name)
+    name = get_dashboard_name(system.name)
     owner = cache.get("StatefulSet", system.namespace, name)
     pod = cache.get("Pod", system.namespace, f"{name}-0")
     if owner is None or pod is None:
@@ -44,11 +44,14 @@ def find_dashboard(cache: Cache, system: Key) -> Dashboard | None:
 
 
 def find_dashboards(cache: Cache, systems: Iterable[Key]) -> list[Dashboard]:
-    """Returns the dashboards of those of the systems that have one."""
+    """Returns the dashboards of these systems, skipping systems that have none."""
     return [dashboard for system in systems if (dashboard := find_dashboard(cache, system)) is not None]
 
 
 def list_dashboards(cache: Cache) -> list[Dashboard]:
     """Returns the dashboards of all systems."""
-    kinds = [kind for kind, system in SYSTEMS.items() if system.clients.dashboard is not None]
-    return find_dashboards(cache, (key_of(manifest) for kind in kinds for manifest in cache.list(kind)))
+    systems: list[Key] = []
+    for kind, system in SYSTEMS.items():
+        if system.clients.dashboard is not None:
+            systems += map(key_of, cache.list(kind))
+    return find_dashboards(cache, systems)

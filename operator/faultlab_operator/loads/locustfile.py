@@ -1,4 +1,4 @@
-"""The part of a LoadTest's spec that names the user's own Locust file."""
+"""The section of a LoadTest's spec that names the user's own Locust file."""
 
 from typing import Annotated, ClassVar, Final
 
@@ -11,7 +11,7 @@ from faultlab_operator.resources.containers import Image, SecretName
 
 DEFAULT_KEY: Final = "locustfile.py"
 LONGEST_INLINE: Final = 128 * 1024
-"""Characters. `kubectl apply` keeps a copy in an annotation, and those hold 256 KiB."""
+"""The limit in characters. `kubectl apply` keeps a copy in an annotation, and annotations hold 256 KiB."""
 MOST_VARIABLES: Final = 64
 LONGEST_VALUE: Final = 4096
 MOST_SECRETS: Final = 32
@@ -151,12 +151,16 @@ class Locustfile(Model):
         return Files(self.files or {}, self.packed_files or {})
 
     def place(self) -> str:
-        """The Locust file's path among the files."""
+        """Returns the Locust file's path among the files."""
         return self.path or (DEFAULT_KEY if self.config_map is None else self.config_map.key)
 
 
 def _without(field: str, is_default: str, why: str) -> Rule:
-    """The API server fills in defaults before it tries rules, so only other values can be refused."""
+    """Returns a rule that refuses `field` beside a locustfile, unless the CEL expression `is_default` is
+    true.
+
+    The API server fills in defaults before it evaluates rules, so only other values can be refused.
+    """
     return Rule(f"!has(self.locustfile) || ({is_default})", f"{why}: leave {field} out")
 
 

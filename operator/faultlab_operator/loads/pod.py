@@ -1,4 +1,7 @@
-"""LoadTest -> ConfigMap and one bare Pod: a load that died must not start again and spoil a history."""
+"""Builds a LoadTest's ConfigMap and Pod.
+
+The Pod has no controller, because a load that died must not start again and spoil its history.
+"""
 
 import hashlib
 import hmac
@@ -61,11 +64,11 @@ TERMINATION_GRACE_S: Final = 5
 WITH_SESSIONS: Final = "faultlab"
 """The protocol of stores that apply a write once, however often it is sent."""
 COPY_KEY_PREFIX: Final = "env."
-"""So that no field which names a Secret for a login finds its keys in the copy."""
+"""Prefixes the keys in a `SecretCopy`, so that the copy cannot be used as the Secret of a login."""
 
 
 class SecretCopy(NamedTuple):
-    """The Secret that the operator made for one load, and the variables in it."""
+    """The Secret that the operator created for one load, and the variables in it."""
 
     name: str
     variables: tuple[str, ...]
@@ -89,7 +92,7 @@ def derive_token(key: str, load_uid: str) -> str:
 
 
 def arrival_of(load: LoadTest) -> Arrival:
-    """When operations are to start, for the load pod."""
+    """Converts the spec's arrival to the load pod's format."""
     return Arrival(load.spec.arrival.mode, load.spec.arrival.operations_per_second)
 
 
@@ -107,14 +110,16 @@ def shape_of(load: LoadTest) -> Shape | None:
     if shape is None:
         return None
     spikes, waves = shape.spikes, shape.waves
+    stages: list[Stage] = []
+    for step in shape.steps or ():
+        duration_ms = None if step.duration is None else round(step.duration.ms)
+        stages.append(Stage(step.times, duration_ms))
+    pod_spikes = None
+    if spikes is not None:
+        pod_spikes = Spikes(spikes.times, round(spikes.every.ms), round(spikes.duration.ms))
     return Shape(
-        steps=tuple(
-            Stage(each.times, None if each.duration is None else round(each.duration.ms))
-            for each in shape.steps or ()
-        ),
-        spikes=None
-        if spikes is None
-        else Spikes(spikes.times, round(spikes.every.ms), round(spikes.duration.ms)),
+        steps=tuple(stages),
+        spikes=pod_spikes,
         waves=None if waves is None else Waves(waves.times, round(waves.every.ms)),
     )
 
@@ -134,21 +139,24 @@ def stop_of(load: LoadTest) -> Stop | None:
 
 
 def locustfile_of(load: LoadTest, from_secrets: Collection[str] = ()) -> Locustfile | None:
-    """Converts the spec's own code to the load pod's format, without what these variables replace."""
-    own = load.spec.own_code
-    if own is None:
+    """Converts the user's code in the spec to the load pod's format; None if the spec has none.
+
+    `from_secrets` names the variables that Secrets supply. The spec's values for them are left out.
+    """
+    user_code = load.spec.own_code
+    if user_code is None:
         return None
-    name = DEFAULT_KEY if own.config_map is None else own.config_map.key
+    name = DEFAULT_KEY if user_code.config_map is None else user_code.config_map.key
     return Locustfile(
         f"{LOCUSTFILE_FOLDER}/{name}",
-        requirements=tuple(own.requirements or ()),
-        index_url=None if INDEX_VARIABLE in from_secrets else own.index_url,
-        env={name: value for name, value in (own.env or {}).items() if name not in from_secrets},
-        settings=own.settings or {},
-        files=f"{FILES_FOLDER}/{FILES_KEY}" if own.files or own.packed_files else None,
-        place=own.path,
-        working_directory=own.working_directory,
-        left_behind=own.left_behind,
+        requirements=tuple(user_code.requirements or ()),
+        index_url=None if INDEX_VARIABLE in from_secrets else user_code.index_url,
+        env={name: value for name, value in (user_code.env or {}).items() if name not in from_secrets},
+        settings=user_code.settings or {},
+        files=f"{FILES_FOLDER}/{FILES_KEY}" if user_code.files or user_code.packed_files else None,
+        place=user_code.path,
+        working_directory=user_code.working_directory,
+        left_behind=user_code.left_behind,
     )
 
 
@@ -178,8 +186,10 @@ def load_config(
     options: Mapping[str, str] | None = None,
     secrets: SecretCopy | None = None,
 ) -> LoadConfig:
-    """Builds the load pod's configuration; `seed` is used if the spec has none. For `login` see
-    `load_children`."""
+    """Builds the load pod's configuration. `seed` is used if the spec has none.
+
+    `build_load_children` explains the other parameters.
+    """
     spec = load.spec
     code = locustfile_of(load, secrets.variables if secrets else ())
     return LoadConfig(
@@ -202,7 +212,7 @@ def load_config(
         reads=spec.reads,
         shape=shape_of(load),
         stop=stop_of(load),
-        # A warm-up is to be even, and the one who made the load ends it.
+        # A Scenario's warm-up needs an even load, so the load's shape waits until the Scenario ends it.
         held_back=SCENARIO in load.metadata.labels,
         roam=spec.roam,
         fixed_map=bool(spec.fixed_map),
@@ -222,7 +232,7 @@ def load_config(
 
 
 def _timeouts(load: LoadTest) -> Timeouts | msgspec.UnsetType:
-    """Those of the load's Scenario. A LoadTest by itself judges nothing, and has none."""
+    """Returns the timeouts that the load's Scenario put in an annotation; UNSET for a LoadTest on its own."""
     try:
         return msgspec.json.decode(load.metadata.annotations[TIMEOUTS], type=Timeouts)
     except (KeyError, msgspec.DecodeError):
@@ -245,11 +255,11 @@ def load_children(
     token: str = "",
     pulls: PullPolicies = DEFAULT_PULLS,
 ) -> list[Object]:
-    """The load's ConfigMap and Pod.
+    """Returns the load's ConfigMap and Pod.
 
-    `login` is the Secret of the user whom clients log in as where the LoadTest names none. A pod that runs
-    its author's code refers to no Secret but `secrets`, and gets `certificates`, the CA of `tls`, through its
-    ConfigMap. Whoever has `token` may change the members' addresses and read response bodies.
+    `login` names the Secret with the clients' login, unless the LoadTest names its own. A pod that runs a
+    user's code refers to no Secret except `secrets`, and gets `certificates`, the CA of `tls`, through its
+    ConfigMap. `token` authorizes changing the members' addresses and reading response bodies.
     """
     name = load.metadata.name
     labels = child_labels(APP, COMPONENT, name, load.spec.system.kind, load.spec.system.name)
@@ -265,12 +275,12 @@ def load_children(
         secrets=secrets,
     )
     config = config_map(f"{name}-load-config", "LoadTest", load.metadata, labels, settings)
-    if (own := load.spec.own_code) is not None:
-        files = {DEFAULT_KEY: own.inline, CA_FILE: certificates}
-        if own.files or own.packed_files:
-            files[FILES_KEY] = msgspec.json.encode(own.all_files()).decode()
+    if (user_code := load.spec.own_code) is not None:
+        files = {DEFAULT_KEY: user_code.inline, CA_FILE: certificates}
+        if user_code.files or user_code.packed_files:
+            files[FILES_KEY] = msgspec.json.encode(user_code.all_files()).decode()
         config["data"] |= {key: text for key, text in files.items() if text}
-        image = own.image or image
+        image = user_code.image or image
     metadata = child_metadata(load_pod_name(name), "LoadTest", load.metadata, labels)
     # The operator is outside any mesh, so a sidecar that demands mutual TLS would lock it out. The load keeps
     # its sidecar for the calls that it makes.
@@ -288,6 +298,7 @@ def load_children(
 
 
 def _login(load: LoadTest, otherwise: str | None) -> str | None:
+    """Returns the name of the login Secret to mount; None for a load that runs a user's code."""
     if load.spec.own_code is not None:
         return None
     return otherwise if load.spec.client_auth is None else load.spec.client_auth.secret_name
@@ -295,23 +306,23 @@ def _login(load: LoadTest, otherwise: str | None) -> str | None:
 
 def _files(load: LoadTest, login: str | None, tls: Tls | None) -> Iterator[tuple[str, str, Object]]:
     """Yields the name, folder and source of each volume that only some loads have."""
-    own = load.spec.own_code
+    user_code = load.spec.own_code
 
-    def of_config(key: str) -> Object:
+    def config_volume(key: str) -> Object:
         name = f"{load.metadata.name}-load-config"
         return {"configMap": {"name": name, "items": [{"key": key, "path": key}]}}
 
     if login is not None:
         yield "login", LOGIN_FOLDER, {"secret": {"secretName": login}}
     if tls is not None:
-        # The one key only: such a Secret often holds the server's private key as well.
+        # Mount only the one key: such a Secret often holds the server's private key as well.
         secret = {"secret": {"secretName": tls.secret, "items": [{"key": tls.key, "path": CA_FILE}]}}
-        yield "tls", TLS_FOLDER, secret if own is None else of_config(CA_FILE)
-    if own is not None and (own.files or own.packed_files):
-        yield "files", FILES_FOLDER, of_config(FILES_KEY)
-    if own is not None and (own.inline or own.config_map):
-        named = own.config_map and {"configMap": {"name": own.config_map.name}}
-        yield "locustfile", LOCUSTFILE_FOLDER, named or of_config(DEFAULT_KEY)
+        yield "tls", TLS_FOLDER, secret if user_code is None else config_volume(CA_FILE)
+    if user_code is not None and (user_code.files or user_code.packed_files):
+        yield "files", FILES_FOLDER, config_volume(FILES_KEY)
+    if user_code is not None and (user_code.inline or user_code.config_map):
+        user_volume = user_code.config_map and {"configMap": {"name": user_code.config_map.name}}
+        yield "locustfile", LOCUSTFILE_FOLDER, user_volume or config_volume(DEFAULT_KEY)
 
 
 def _pod_spec(
@@ -354,7 +365,8 @@ def _pod_spec(
                 },
                 "securityContext": CONTAINER_SECURITY,
                 "readinessProbe": http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
-                # Why a load refused to start is in its pod's status, and from there in the LoadTest's.
+                # Puts the reason why a load refused to start into its pod's status, and from there into the
+                # LoadTest's.
                 "terminationMessagePolicy": "FallbackToLogsOnError",
                 "volumeMounts": [
                     {"name": "config", "mountPath": "/config", "readOnly": True},

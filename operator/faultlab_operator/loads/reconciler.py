@@ -40,7 +40,7 @@ COUNTERS_S: Final = 1.0
 """The minimum interval between status writes that only update counters."""
 REFUSED_S: Final = 30.0
 LONGEST_DETAIL: Final = 1500
-"""Characters of a container's message; a condition's may have 2048."""
+"""How many characters of a container's message are kept. A condition's message may have 2048."""
 KEEPS_UP: Final = 0.9
 """The share of scheduled operations that a load must complete to count as keeping up."""
 
@@ -55,8 +55,11 @@ _PHASES: Final = {
 
 
 class LoadTestReconciler:
-    """Level-triggered. A load pod is made once: one that is gone or has failed is not replaced, since
-    a second one would write a second history over the first."""
+    """Starts each LoadTest's pod, and copies the load's progress into the status.
+
+    The pod is created only once. If it is deleted or fails it is not replaced, because a second pod would
+    write a second history over the first.
+    """
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -86,6 +89,7 @@ class LoadTestReconciler:
         return await self._with_pod(key, load, pod)
 
     async def _without_pod(self, load: LoadTest) -> float | None:
+        """Starts the load once its system is Ready, or fails it if its pod has been deleted."""
         if load.status.pod is not None:
             if load.status.phase not in ("Finished", "Failed"):
                 message = (
@@ -95,8 +99,8 @@ class LoadTestReconciler:
                 await self._write_status(load, "Failed", False, "PodGone", message)
             return None
         namespace, system = load.metadata.namespace, load.spec.system
-        found = self._services.cache.get(system.kind, namespace, system.name)
-        if found is None:
+        manifest = self._services.cache.get(system.kind, namespace, system.name)
+        if manifest is None:
             message = (
                 f"there is no {system.kind} {system.name} in namespace {namespace}: create it, or write "
                 "another name in spec.system"
@@ -104,32 +108,35 @@ class LoadTestReconciler:
             await self._write_status(load, "Waiting", False, "SystemNotFound", message)
             return WAITING_S
         kind = SYSTEMS[system.kind]
-        resource = kind.resource.parse(found)
-        ready = next((each for each in resource.status.conditions if each.type == "Ready"), None)
+        resource = kind.resource.parse(manifest)
+        ready = next(
+            (condition for condition in resource.status.conditions if condition.type == "Ready"), None
+        )
         if ready is None or ready.status != "True":
-            why = f": {ready.message}" if ready is not None and ready.message else ""
-            message = f"{system.kind} {system.name} is not Ready yet{why}"
+            detail = f": {ready.message}" if ready is not None and ready.message else ""
+            message = f"{system.kind} {system.name} is not Ready yet{detail}"
             await self._write_status(load, "Waiting", False, "SystemNotReady", message)
             return WAITING_S
-        return await self._start(load, kind, resource, found.get("spec") or {})
+        return await self._start(load, kind, resource, manifest.get("spec") or {})
 
     async def _start(
         self, load: LoadTest, kind: System[Any], system: Resource, spec: dict[str, Any]
     ) -> float | None:
+        """Creates the load's ConfigMap and Pod, or reports in the status what prevents that."""
         seed = int(load.metadata.uid.replace("-", "")[:12] or "1", 16)
         kube, namespace, tls, ca = self._services.kube, load.metadata.namespace, kind.clients.tls(system), ""
         login, secrets = kind.clients.login(system), None
         speaks = kind.clients.speaks(system)
         problem, reason = protocol_mismatch(load.spec.client is not None, speaks == SPEAKS), "WrongProtocol"
-        if not problem and (own := load.spec.own_code) is not None:
+        if not problem and (user_code := load.spec.own_code) is not None:
             try:
-                await check_locustfile(kube, namespace, own, speaks)
+                await check_locustfile(kube, namespace, user_code, speaks)
                 ca = "" if tls is None else await certificates(kube, namespace, tls)
                 secrets = await copy_secrets(kube, load, login)
             except CannotStart as error:
                 problem, reason = about_field(str(error), load.spec.own_field), error.reason
         if problem:
-            # Somebody may still make what is missing, but a run must not wait for that.
+            # Somebody may still create what is missing, but a Scenario's run must not wait for that.
             phase = "Failed" if SCENARIO in load.metadata.labels else "Waiting"
             await self._write_status(load, phase, False, reason, problem)
             return WAITING_S
@@ -190,9 +197,9 @@ class LoadTestReconciler:
         await self._relocate(load, status)
         now = services.clock.monotonic()
         phase = _PHASES[status.phase]
-        wait = self._counted.get(key, -COUNTERS_S) + COUNTERS_S - now
-        if phase == load.status.phase and wait > 0:
-            return wait
+        wait_s = self._counted.get(key, -COUNTERS_S) + COUNTERS_S - now
+        if phase == load.status.phase and wait_s > 0:
+            return wait_s
         self._counted[key] = now
         await self._write_status(
             load, phase, phase == "Running", phase, _describe(status), pod=name, numbers=status
@@ -200,36 +207,40 @@ class LoadTestReconciler:
         return None if phase in ("Finished", "Failed") else WAITING_S
 
     async def _report_start(self, load: LoadTest, pod: Mapping[str, Any]) -> None:
+        """Writes the status of a load whose pod has not answered yet, with the pod's problem if any."""
         phase, reason, message = "Starting", "Starting", "the load's pod is starting"
         if problem := problem_of(pod):
             reason, message = "PodCannotStart", f"the load's pod cannot start: {problem.message}"
-            lasts = problem.lasts_from is not None and problem.lasts_from <= self._services.clock.now()
+            is_permanent = problem.lasts_from is not None and problem.lasts_from <= self._services.clock.now()
             # Somebody may still repair it, but a run must not wait for that.
-            phase = "Failed" if lasts and SCENARIO in load.metadata.labels else phase
+            phase = "Failed" if is_permanent and SCENARIO in load.metadata.labels else phase
         await self._write_status(load, phase, False, reason, message, pod=pod["metadata"]["name"])
 
     async def _follow(self, load: LoadTest, status: LoadStatus) -> None:
-        """Passes on what a change of the spec asks for; changes made on Locust's page last until then."""
+        """Sends changed users or arrival from the spec to the load.
+
+        Changes made on Locust's page last until then.
+        """
         if status.told is None or status.phase not in ("running", "stopped"):
             return
-        wanted = LoadOffer(load.spec.users, arrival_of(load))
-        if wanted == msgspec.structs.replace(status.told, at_most=None, begin=None):
+        offer = LoadOffer(load.spec.users, arrival_of(load))
+        if offer == msgspec.structs.replace(status.told, at_most=None, begin=None):
             return
         try:
-            await self._services.loads.offer(load.metadata.namespace, load.metadata.name, wanted)
+            await self._services.loads.offer(load.metadata.namespace, load.metadata.name, offer)
         except MemberUnreachable as error:
             log.warning("%s; it is tried again", error)
 
     async def _relocate(self, load: LoadTest, status: LoadStatus) -> None:
-        """Passes on the addresses of members whose pods were deleted, created again or replaced."""
+        """Sends the load the new addresses of members whose pods were deleted, recreated or replaced."""
         namespace, system = load.metadata.namespace, load.spec.system
-        found = self._services.cache.get(system.kind, namespace, system.name)
-        if not status.addresses or status.phase in ("finished", "failed") or found is None:
+        manifest = self._services.cache.get(system.kind, namespace, system.name)
+        if not status.addresses or status.phase in ("finished", "failed") or manifest is None:
             return
         kind = SYSTEMS[system.kind]
         try:
             hosts = {
-                member.name: member.host for member in kind.clients.endpoints(kind.resource.parse(found))
+                member.name: member.host for member in kind.clients.endpoints(kind.resource.parse(manifest))
             }
             views = self._services.members.statuses(Key(system.kind, namespace, system.name))
             current = relocated(status.addresses, hosts, views)
@@ -252,7 +263,7 @@ class LoadTestReconciler:
         pod: str | None = None,
         numbers: LoadStatus | None = None,
     ) -> None:
-        """Writes the whole status; numbers that are not given stay as they were."""
+        """Writes the whole status. Without `counters`, the counts and rates keep their previous values."""
         metadata = load.metadata
         conditions = set_condition(
             load.status.conditions,
@@ -280,9 +291,12 @@ class LoadTestReconciler:
 
     async def _refuse(self, obj: Mapping[str, Any], message: str) -> None:
         metadata = obj["metadata"]
-        known = [Condition.model_validate(item) for item in (obj.get("status") or {}).get("conditions", [])]
+        old_conditions = [
+            Condition.model_validate(condition)
+            for condition in (obj.get("status") or {}).get("conditions", [])
+        ]
         conditions = set_condition(
-            known, "Ready", False, "InvalidSpec", message,
+            old_conditions, "Ready", False, "InvalidSpec", message,
             generation=metadata.get("generation"), now=self._services.clock.now(),
         )  # fmt: skip
         status = {
@@ -298,9 +312,10 @@ class LoadTestReconciler:
 def relocated(
     before: Mapping[str, str | None], hosts: Mapping[str, str], members: Mapping[str, MemberView]
 ) -> dict[str, str | None]:
-    """Returns a load's addresses, in which members that are new to it replace those that have left.
+    """Returns a load's addresses by member, with new members in place of those that have left.
 
-    A successor must answer first: one that never starts would keep the place from one that does.
+    A new member must be reachable first. Otherwise one that never starts could take the slot of one that
+    does.
     """
     newcomers = (
         name for name, view in members.items() if view.reachable and name in hosts and name not in before
@@ -310,7 +325,7 @@ def relocated(
 
 
 def page_url(locust_url: str, namespace: str, pod: str) -> str | None:
-    """Locust's own page by way of the operator; None where people's browsers do not reach that."""
+    """Returns the URL of Locust's page through the operator; None if browsers cannot reach that."""
     return f"{locust_url}/{namespace}/{pod}/" if locust_url else None
 
 
@@ -337,10 +352,14 @@ def _describe(status: LoadStatus) -> str:
     """Describes the actual load, and the requested load if it differs."""
     if status.message:
         return status.message
-    wanted = status.users if status.told is None else status.told.users
+    requested_users = status.users if status.told is None else status.told.users
     if status.times is not None:
-        wanted = status.users_wanted
-    message = f"{status.users} users" if status.users == wanted else f"{status.users} of {wanted} users"
+        requested_users = status.users_wanted
+    message = (
+        f"{status.users} users"
+        if status.users == requested_users
+        else f"{status.users} of {requested_users} users"
+    )
     if status.shaped_by:
         message = f"{status.users} users, set by {status.shaped_by}"
     message = f"{message}; {status.phase}"
@@ -354,19 +373,26 @@ def _describe(status: LoadStatus) -> str:
 
 
 def _problem_of_image(load: LoadTest, pod: Mapping[str, Any]) -> str:
-    """Why the load's own image cannot run; empty if it can, or if there is none."""
-    own, field = load.spec.client or load.spec.locustfile, load.spec.own_field
-    image = own and own.image
-    for container in (pod.get("status") or {}).get("containerStatuses") or () if image else ():
+    """Returns why the user's own image cannot run, or "" if it can or the load has none."""
+    user_code, field = load.spec.client or load.spec.locustfile, load.spec.own_field
+    image = user_code and user_code.image
+    if not image:
+        return ""
+    for container in (pod.get("status") or {}).get("containerStatuses") or ():
         state = container.get("state") or {}
-        why = state.get("waiting") or state.get("terminated") or {}
-        detail = (why.get("message") or why.get("reason") or "")[:LONGEST_DETAIL]
-        if why.get("reason") in ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"):
+        state_details = state.get("waiting") or state.get("terminated") or {}
+        detail = (state_details.get("message") or state_details.get("reason") or "")[:LONGEST_DETAIL]
+        if state_details.get("reason") in (
+            "ErrImagePull",
+            "ImagePullBackOff",
+            "ErrImageNeverPull",
+            "InvalidImageName",
+        ):
             return (
                 f"the image {image} cannot be pulled: {detail}. If you need only Python packages, write "
                 f"{field}.requirements instead of {field}.image"
             )
-        if why.get("reason") in ("StartError", "ContainerCannotRun", "RunContainerError"):
+        if state_details.get("reason") in ("StartError", "ContainerCannotRun", "RunContainerError"):
             return f"the image {image} cannot run the load: build it FROM the lab's own image ({detail})"
     return ""
 

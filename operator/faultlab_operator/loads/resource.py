@@ -42,6 +42,7 @@ class Arrival(Model):
 
 
 def _of_workload(workload: str, f: str, does: str) -> Any:
+    """Returns the field of the mix for an operation `f` that only one workload of a user's own client has."""
     default = CLIENT_WORKLOADS[workload].weights[f]
     description = f"For the workload {workload}: {does}. {default} when left out."
     return Field(default=None, ge=0, le=1000, description=description)
@@ -163,9 +164,9 @@ class Keys(Model):
 
 
 Times = Annotated[float, Field(ge=0, le=50)]
-"""A multiplier for the number of users or the rate. `_SOMETHING` has the lower bound."""
+"""A multiplier for the number of users or the rate. `_MIN_TIMES_RULE` has the lower bound."""
 _SOMETHING: Final = Rule(
-    # Not in the schema: a server that is given a whole number cuts off what a bound has behind its point.
+    # Not a `minimum` in the schema: to check a whole number, the API server truncates a fractional bound.
     "self.times >= 0.05",
     "a load of nothing proves nothing: write times of at least 0.05",
 )
@@ -173,7 +174,7 @@ _STAGES: Final = 32
 
 
 def _at_least(field: str, least: str, message: str) -> Rule:
-    """`field` is a duration that may be left out."""
+    """Returns the rule that the duration in `field`, if it is given, is at least `minimum`."""
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
         f"duration(self.{field}) >= duration('{least}')",
@@ -421,17 +422,17 @@ class LoadTestSpec(Model):
 
     @property
     def own_code(self) -> Locustfile | None:
-        """The code of the load's author, be it a Locust file or a client."""
+        """The user's own code, whether it is a Locust file or a client."""
         return self.locustfile if self.client is None else self.client.as_locustfile()
 
     @property
     def own_field(self) -> str:
-        """The field that has `own_code`."""
+        """The name of the spec field that holds `own_code`."""
         return "locustfile" if self.client is None else "client"
 
     @property
     def weights(self) -> dict[str, int]:
-        """The weights of the operations, by the mix or else by the workload."""
+        """The weights of the operations, from the mix or else from the workload."""
         mix = self.mix.model_dump(exclude_none=True)
         if self.workload is None:
             return mix
@@ -484,7 +485,9 @@ _OVER: Final = f"{_BEGUN} && has(oldSelf.status.phase) && oldSelf.status.phase i
 
 
 def _stays(field: str, *, optional: bool = False) -> Rule:
-    """`field` is what clients and history rest on from the load's first operation to its last."""
+    """Returns the rule that a spec field cannot change once the load has begun, since the history relies on
+    it.
+    """
     same = f"self.spec.{field} == oldSelf.spec.{field}"
     if optional:
         both = f"has(self.spec.{field}) == has(oldSelf.spec.{field})"

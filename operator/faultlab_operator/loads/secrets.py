@@ -27,7 +27,7 @@ from faultlab_operator.loads.pod import COPY_KEY_PREFIX, SecretCopy
 from faultlab_operator.loads.resource import LoadTest
 
 MOST_BYTES: Final = 100 * 1024
-"""For all values together. Linux starts no program with a variable of more than 128 KiB."""
+"""The limit for all values together. Linux starts no program with a variable of more than 128 KiB."""
 _RESERVED: Final = re.compile(r"FAULTLAB_.*|POD_NAME|PATH|PYTHONPATH|PYTHONHOME")
 """The load's own process depends on these variables."""
 
@@ -39,7 +39,8 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
     opt in like any other, because the system may be somebody else's. Raises CannotStart, KubeError.
     """
     namespace, spec = load.metadata.namespace, load.spec
-    sources = own.secrets or [] if (own := spec.own_code) else []
+    user_code = spec.own_code
+    sources = (user_code.secrets or []) if user_code else []
     login = system_login if spec.client_auth is None else spec.client_auth.secret_name
     keys: dict[str, list[str]] = {source.name: [] for source in sources}
     for source in sources:
@@ -48,13 +49,16 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
         keys.setdefault(login, []).extend(LOGIN_VARIABLES)
     if not keys:
         return None
-    secrets = {name: await read_opted_in(kube, namespace, name, wanted) for name, wanted in keys.items()}
+    secrets = {
+        name: await read_opted_in(kube, namespace, name, needed_keys) for name, needed_keys in keys.items()
+    }
 
     values: dict[str, str] = {}
     for source in sources:
         values |= _variables(source, secrets[source.name])
     if login is not None:
-        # As for the lab's own clients: a file from which a Secret is made usually ends with a newline.
+        # Stripped, as for the lab's own clients: a file from which a Secret is made usually ends with a
+        # newline.
         values |= {variable: _text(secrets[login], key).strip() for key, variable in LOGIN_VARIABLES.items()}
     if INDEX_VARIABLE in values and not values[INDEX_VARIABLE].strip():
         raise CannotStart(
@@ -70,14 +74,19 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
         )
 
     # The name follows the versions and not the values, which could be guessed from their digest.
-    versions = [(each["metadata"]["uid"], each["metadata"]["resourceVersion"]) for each in secrets.values()]
+    versions = [
+        (secret["metadata"]["uid"], secret["metadata"]["resourceVersion"]) for secret in secrets.values()
+    ]
     name = f"{load.metadata.name}-load-{digest(load.metadata.uid, load.metadata.generation, versions)}"
     await _create(kube, load, name, values)
     return SecretCopy(name, tuple(values))
 
 
 async def supplied_variables(kube: KubeClient, namespace: str, sources: list[SecretSource]) -> set[str]:
-    """Returns the names of the variables that a load would get from these. Raises CannotStart, KubeError."""
+    """Returns the names of the variables that a load would get from these Secrets.
+
+    Raises CannotStart or KubeError.
+    """
     names: set[str] = set()
     for source in sources:
         secret = await read_opted_in(kube, namespace, source.name, [source.key] if source.key else [])
@@ -123,7 +132,7 @@ async def read_opted_in(kube: KubeClient, namespace: str, name: str, keys: list[
 
 def _variables(source: SecretSource, secret: Object) -> dict[str, str]:
     """Returns the values that one entry of `locustfile.secrets` asks for, by the names of their variables."""
-    values = {}
+    values: dict[str, str] = {}
     for key in [source.key] if source.key else secret["data"]:
         variable = source.variable or key
         if _RESERVED.fullmatch(variable):
@@ -142,6 +151,7 @@ def _variables(source: SecretSource, secret: Object) -> dict[str, str]:
 
 
 def _text(secret: Object, key: str) -> str:
+    """Returns one key of a Secret as text. Raises CannotStart if it is binary."""
     try:
         text = base64.b64decode(secret["data"][key] or "").decode()
     except ValueError:
@@ -156,9 +166,13 @@ def _text(secret: Object, key: str) -> str:
 
 
 async def _create(kube: KubeClient, load: LoadTest, name: str, values: Mapping[str, str]) -> None:
-    """Creates the copy, without the label: no other load may read it. An earlier attempt may have made it."""
+    """Creates the load's copy of the values, unless an earlier attempt did. Raises CannotStart.
+
+    The copy lacks the opt-in label, so that no other load can read it.
+    """
     data = {
-        COPY_KEY_PREFIX + each: base64.b64encode(value.encode()).decode() for each, value in values.items()
+        COPY_KEY_PREFIX + variable: base64.b64encode(value.encode()).decode()
+        for variable, value in values.items()
     }
     metadata = child_metadata(name, "LoadTest", load.metadata, {"app.kubernetes.io/managed-by": "faultlab"})
     try:
@@ -168,8 +182,8 @@ async def _create(kube: KubeClient, load: LoadTest, name: str, values: Mapping[s
     except Refused as error:
         raise CannotStart("ChildRefused", f"the API server refused the load's Secret: {error}") from error
     except Conflict as error:
-        found = await kube.get("Secret", load.metadata.namespace, name)
-        if found.get("data") != data or not found.get("immutable"):
+        existing = await kube.get("Secret", load.metadata.namespace, name)
+        if existing.get("data") != data or not existing.get("immutable"):
             raise CannotStart(
                 "BadSecret",
                 f"another Secret has the name {name}, which this load needs: delete the LoadTest and apply "

@@ -38,7 +38,7 @@ class Transactions(Model):
     )
 
     def settings(self) -> TransactionSettings:
-        """Converts it to the load pod's format."""
+        """Converts this section of the spec to the load pod's format."""
         return TransactionSettings(
             self.isolation,
             self.pattern,

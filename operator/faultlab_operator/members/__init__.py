@@ -1,4 +1,4 @@
-"""Following members and loads: their statuses by polling, their events without a gap."""
+"""Follows members and loads: polls their statuses, and reads their events without gaps."""
 
 from faultlab_operator.members.changes import present
 from faultlab_operator.members.follower import StatusPoll

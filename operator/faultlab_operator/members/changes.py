@@ -28,35 +28,40 @@ class _Change(NamedTuple):
 
 
 class Changes:
-    """Tracks the status changes of one member at one address."""
+    """Derives events from the successive statuses of one member at one address."""
 
     def __init__(self) -> None:
         self._last: MemberStatus | None = None
         self._started: datetime | None = None
-        """When the process began that answered last; None where that is not known."""
+        """When the process that answered last had started; None if that is unknown."""
         self._incarnation = ""
         self._next_id = 1
 
     def since(self, status: MemberStatus, now: datetime, monotonic_ns: int) -> list[MemberEvent]:
-        """The events that lead from the answer before to `status`, which came at `now`."""
+        """Returns the events that explain the change from the previous status to `status`, which came at
+        `now`.
+        """
         if _term_lags(self._last, status):
             return []
         before, self._last = self._last, status
         started = _moment(status.started_at)
-        again = (
+        restarted = (
             started is not None and self._started is not None and started > self._started + START_TOLERANCE
         )
         timed_changes: list[tuple[_Change, datetime]] = []
-        if before is None or again:
+        if before is None or restarted:
             self._started, self._next_id = started, 1
             self._incarnation = rfc3339(started or now)
-            description = "started again" if again else f"runs as {status.role}" if status.role else "runs"
+            if restarted:
+                description = "started again"
+            else:
+                description = f"runs as {status.role}" if status.role else "runs"
             at = started or now
-            if again and not at.microsecond:
+            if restarted and not at.microsecond:
                 # Kubernetes drops the fraction of a second, which would put a restart before its cause.
                 at += timedelta(seconds=1)
             timed_changes.append(
-                (_Change("Started", description, "news" if again else "detail"), min(at, now))
+                (_Change("Started", description, "news" if restarted else "detail"), min(at, now))
             )
             before = None
         timed_changes += [(change, now) for change in _between(before, status)]
@@ -88,12 +93,12 @@ def present(status: MemberStatus, now: datetime) -> list[MemberEvent]:
 
     Their `incarnation` is empty, because the member itself may still report the same events.
     """
-    timed_changes = Changes().since(status, now, 0)
-    return [msgspec.structs.replace(event, incarnation="") for event in timed_changes[1:] or timed_changes]
+    events = Changes().since(status, now, 0)
+    return [msgspec.structs.replace(event, incarnation="") for event in events[1:] or events]
 
 
 def _term_lags(before: MemberStatus | None, now: MemberStatus) -> bool:
-    """etcd reports the term of its last applied entry, so a new leader briefly shows the old term."""
+    """Returns whether a new etcd leader still shows the old term, that of its last applied entry."""
     if before is None or now.term is None:
         return False
     return now.leads and not before.leads and now.term == before.term and now.system == "etcd"
@@ -110,7 +115,7 @@ def _between(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change
 
 def _changes_of_shard_leader(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
     if before is None or not before.leads or before.shard != now.shard:
-        # A detail, because the judge takes every other election for that of the whole system's leader.
+        # Only a detail, because the judge takes any other election for that of the whole system's leader.
         yield _Change("LeaderElected", f"leads {now.shard}", "detail")
     if before is not None and not before.leads:
         yield _Change("ShardTakenOver", f"is now the {now.role} of {now.shard}")
@@ -119,16 +124,18 @@ def _changes_of_shard_leader(before: MemberStatus | None, now: MemberStatus) -> 
 def _changes_of_leader(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
     if before is not None and before.leads and before.term == now.term:
         return
-    since = "" if before is None else " now"
-    leads = f"is{since} the {now.role}" if now.role else f"leads{since}"
+    adverb = "" if before is None else " now"
+    leads = f"is{adverb} the {now.role}" if now.role else f"leads{adverb}"
     yield _Change("LeaderElected", leads + _in_term(now))
 
 
 def _changes_of_follower(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
     if before is not None:
         if before.leads:
-            place = f": it is {_one(now.role)} now" if now.role else ""
-            yield _Change("RoleChanged" if now.leader else "LeaderLost", f"does not lead any more{place}")
+            role_clause = f": it is {_one(now.role)} now" if now.role else ""
+            yield _Change(
+                "RoleChanged" if now.leader else "LeaderLost", f"does not lead any more{role_clause}"
+            )
         elif before.leader and not now.leader:
             yield _Change("LeaderLost", f"lost its leader {before.leader}")
         elif now.role and now.role != before.role:

@@ -30,25 +30,29 @@ FAST_S: Final = 0.3
 POLL_INTERVAL_S: Final = 0.1
 """The poll interval for a member without events; it bounds the precision of leader changes."""
 MOST_POLLS_PER_S: Final = 320
-"""Of all members of one system together; those of a large system are polled less often."""
+"""The limit for all members of one system together, so members of a large system are polled less often."""
 SLOW_S: Final = 2.0
 POLL_TIMEOUT_S: Final = 1.0
 RECONNECT_S: Final = (0.05, 0.1, 0.2, 0.5, 1.0)
 """The reconnect delays after consecutive breaks of the event stream; the last one repeats."""
 
 StatusPoll = Callable[[str, str], Awaitable[MemberStatus]]
-"""Asks the member of a name at an address what it is. Raises MemberUnreachable, OSError or TimeoutError where
-it does not say; is given up after POLL_TIMEOUT_S."""
+"""A function that fetches a member's status, given its name and address.
+
+It raises MemberUnreachable, OSError or TimeoutError if there is no answer, and is cancelled after
+`POLL_TIMEOUT_S`.
+"""
 
 
 class MemberFollower:
-    """Follows the member at one address until closed.
+    """Polls the status of the member at one address, and reads its events, until closed.
 
-    `on_status` is called after each poll whose outcome differs in anything but indexes, `on_event`
-    once for each event, in order; a gap in the ids of one process is counted in `lost`.
+    `on_status` is called after each poll that changed anything other than log indexes. `on_event` is called
+    once for each event, in order; a gap in the ids of one process is counted in `lost_events`.
 
-    `status_type`: what its `/status` is. With a `fetch_status`, the member is asked by that, and nothing else
-    of it is used. `system_size` returns the number of members of its system.
+    `status_type` is the type of the member's `/status` document. If `fetch_status` is given, it replaces the
+    admin port, and events are derived from the statuses. `needs_fast_polls` selects the poll interval, and
+    `system_size` returns the number of members of the system.
     """
 
     def __init__(
@@ -69,7 +73,7 @@ class MemberFollower:
         self.name = name
         self.address = address
         self.uid = uid
-        """The pod's."""
+        """The uid of the member's pod."""
         self.view = MemberView(name=name, reachable=False)
         self.lost = 0
         self._http = http
@@ -77,7 +81,6 @@ class MemberFollower:
         self.fetch_status = fetch_status
         self._changes = Changes()
         self.base = f"http://{url_host(address)}:{port}"
-        """URL of its admin port."""
         self._hurried = hurried
         self._system_size = system_size
         self._on_status = on_status
@@ -87,11 +90,11 @@ class MemberFollower:
         """Set when the member answers a poll after it had missed one."""
         self._failures = 0
         self._asked = self._answered = 0
-        """The number of the last question, and of the latest that was answered."""
+        """The sequence numbers of the last poll that was sent, and of the latest that was answered."""
         self._last: tuple[str, int] | None = None
-        """Incarnation and id of the last event."""
+        """The incarnation and id of the last event."""
         self._last_started_at: str | None = None
-        """`startedAt` of the process that sent it."""
+        """The `startedAt` of the process that sent the last event."""
         self._tasks = [asyncio.create_task(self._poll(), name=f"poll {name}")]
         if fetch_status is None:
             self._tasks.append(asyncio.create_task(self._follow_events(), name=f"events {name}"))
@@ -106,7 +109,7 @@ class MemberFollower:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def _ask(self) -> MemberStatus:
-        """Raises MemberUnreachable."""
+        """Fetches the status with `fetch_status`, or else from the admin port. Raises MemberUnreachable."""
         if self.fetch_status is None:
             return await self._status()
         try:
@@ -122,7 +125,7 @@ class MemberFollower:
             raise MemberUnreachable(f"{self.name}: {error!r}") from error
 
     async def _status(self) -> MemberStatus:
-        """Raises MemberUnreachable."""
+        """Fetches `/status` from the admin port. Raises MemberUnreachable."""
         timeout = aiohttp.ClientTimeout(total=POLL_TIMEOUT_S)
         try:
             async with self._http.get(f"{self.base}/status", timeout=timeout) as response:
@@ -134,23 +137,23 @@ class MemberFollower:
             raise MemberUnreachable(f"{self.name}: /status: {error or type(error).__name__}") from error
 
     async def refresh(self) -> bool:
-        """Polls the status now and says whether it was answered."""
+        """Polls the status now, updates `view`, and returns whether the member answered."""
         self._asked += 1
-        turn = self._asked
+        poll_number = self._asked
         try:
             status = await self._ask()
         except MemberUnreachable as error:
             log.debug("%s", error)
             self._failures += 1
-            # One lost answer of a busy process is no news; what was known stays beside the flag.
+            # A busy process may miss one poll, so only the second failure counts. The last status is kept.
             reachable = self._failures < 2 and self.view.reachable
             self._see(MemberView(self.name, reachable=reachable, status=self.view.status))
             return False
         if self._failures:
             self._back.set()
         self._failures = 0
-        if turn > self._answered:  # otherwise a later poll has overtaken this one
-            self._answered = turn
+        if poll_number > self._answered:  # otherwise a later poll has overtaken this one
+            self._answered = poll_number
             self._see(MemberView(self.name, reachable=True, status=status))
             if self.fetch_status is not None:
                 for event in self._changes.since(status, datetime.now(UTC), time.monotonic_ns()):
@@ -185,19 +188,20 @@ class MemberFollower:
             if breaks == 0:
                 # A stream mostly breaks because its process ended.
                 self.poll_now()
-            # Without the shortcut, the events of a member that starts would lag a second behind its status.
+            # Reconnect as soon as a poll succeeds again. Otherwise the events of a starting member would lag
+            # a second behind its status.
             await _wait(self._back, RECONNECT_S[min(breaks, len(RECONNECT_S) - 1)])
             breaks += 1
 
     async def _one_stream(self) -> bool:
-        """Follows one connection to its end; says whether any event came.
+        """Reads one connection's events until it ends, and returns whether any event came.
 
-        Event ids restart with each process, so resume from the last id only if `startedAt` is unchanged.
-        Otherwise request all events and drop duplicates here.
+        Event ids restart with each process, so the stream resumes from the last id only if `startedAt` is
+        unchanged. Otherwise all events are requested, and duplicates are dropped here.
         """
         status = await self._status()
-        same = self._last is not None and status.started_at == self._last_started_at
-        after = self._last[1] if same and self._last is not None else None
+        same_process = self._last is not None and status.started_at == self._last_started_at
+        after = self._last[1] if same_process and self._last is not None else None
         any_came = False
         async for event in member_events(self._http, f"{self.base}/events", after):
             any_came = True
@@ -205,6 +209,7 @@ class MemberFollower:
         return any_came
 
     def _take(self, event: MemberEvent, started_at: str) -> None:
+        """Passes an event to `on_event` unless it is a duplicate, and counts the events missing before it."""
         if self._last is not None and self._last[0] == event.incarnation:
             if event.id <= self._last[1]:
                 return

@@ -1,4 +1,4 @@
-"""Every cluster that the operator follows: members' views, and all their events in one place."""
+"""Follows the members of all systems, and offers their statuses and events in one place."""
 
 import asyncio
 import logging
@@ -20,7 +20,7 @@ from faultlab_operator.members.follower import MemberFollower, StatusPoll
 log = logging.getLogger(__name__)
 
 REMEMBERED: Final = 20_000
-"""Events kept of one cluster for those who subscribe later; the oldest are dropped."""
+"""How many events of one system are kept for later subscribers. The oldest are dropped."""
 
 Subscriber = Callable[[MemberEvent], None]
 ChangeListener = Callable[[Key], None]
@@ -37,11 +37,11 @@ class _Cluster:
         self.subscribers: list[Subscriber] = []
         self.in_a_hurry = 0
         self.generation = 0
-        """How often it was forgotten. A later system of the same name gets this same object."""
+        """How often the system was forgotten. A later system of the same name reuses this object."""
         self.closing: set[asyncio.Task[None]] = set()
 
     def settled(self) -> bool:
-        """Whether all members are ready, and those that follow a leader follow the same one in one term."""
+        """Returns whether all members are ready, and all that know a leader agree on it and on the term."""
         views = [follower.view for follower in self.followers.values()]
         statuses = [view.status for view in views if view.reachable and view.status is not None]
         if len(statuses) < len(self.expected) or not all(status.ready for status in statuses):
@@ -55,16 +55,17 @@ class _Cluster:
         return self.is_hurried() or not self.settled()
 
     def drop(self, name: str) -> None:
+        """Stops following a member, and closes its follower in the background."""
         closing = asyncio.create_task(self.followers.pop(name).close())
         self.closing.add(closing)
         closing.add_done_callback(self.closing.discard)
 
 
 class MembersHub:
-    """Follows members of systems. Lives on the operator's loop; close it there.
+    """Follows the members of all systems. Use and close it on the operator's event loop.
 
-    A system's reconciler registers its members (`follow`, `forget`). Any caller can read `statuses`,
-    `subscribe` to events, or request faster polling (`hurried`).
+    A system's reconciler registers its members (`follow`, `forget`). Any caller can read their views
+    (`get_views`), `subscribe` to events, or request faster polling (`fast_polling`).
     """
 
     def __init__(self, http: aiohttp.ClientSession, *, admin_port: int = ADMIN_PORT) -> None:
@@ -87,13 +88,13 @@ class MembersHub:
         *,
         status_type: type[MemberStatus] = MemberStatus,
     ) -> None:
-        """Follows exactly these members: `expected` are all names, `addresses` those with a pod IP.
+        """Follows exactly these members: `expected` has all names, and `addresses` those with a pod IP.
 
-        With their pods' `uids`, a pod that was replaced at the same address is known to be another,
-        of which nothing is known yet.
+        With the pods' `uids`, a pod that was replaced at the same address is recognized as new, and its old
+        view is dropped.
 
-        Members have the lab's own admin port, and `status_type` is the document of their `/status`. Others
-        are asked by `fetch_status`, the one that was given last; often only while somebody hurries.
+        By default a member is polled at the lab's admin port, and `status_type` is the type of its `/status`.
+        Other members are polled with the latest `fetch_status`, and quickly only inside `fast_polling`.
         """
         uids = uids or {}
         cluster = self._cluster(system)
@@ -120,7 +121,7 @@ class MembersHub:
                 )
 
     def forget(self, system: Key) -> None:
-        """Stops following a cluster that is gone; its subscribers hear nothing more."""
+        """Stops following a system that has been deleted. Its subscribers get no more events from it."""
         cluster = self._clusters.get(system)
         if cluster is None:
             return
@@ -139,9 +140,9 @@ class MembersHub:
             await asyncio.gather(*cluster.closing, return_exceptions=True)
 
     def statuses(self, system: Key) -> dict[str, MemberView]:
-        """Every expected member's view; one without a pod or an answer yet is not reachable.
+        """Returns the view of every expected member. A member without a pod or a response yet is unreachable.
 
-        Empty for a cluster that is not followed (its resource is not reconciled yet).
+        The result is empty if the system is not followed, because its resource has not been reconciled yet.
         """
         cluster = self._clusters.get(system)
         if cluster is None:
@@ -151,7 +152,7 @@ class MembersHub:
         return views
 
     async def refresh(self, system: Key) -> dict[str, MemberView]:
-        """Polls all members at once and gives their views; one that did not answer is not reachable."""
+        """Polls all members at once and returns their views. A member that did not answer is unreachable."""
         cluster = self._clusters.get(system)
         if cluster is None:
             return {}
@@ -164,7 +165,7 @@ class MembersHub:
         return views
 
     def addresses(self, system: Key) -> dict[str, str]:
-        """The pod IPs of the members that are followed."""
+        """Returns the pod IP of each member that is followed."""
         cluster = self._clusters.get(system)
         if cluster is None:
             return {}
@@ -177,21 +178,22 @@ class MembersHub:
         return None if follower is None else follower.base
 
     def settled(self, system: Key) -> bool:
-        """Whether all members are ready and agree on the leader."""
+        """Returns whether all members are ready and agree on the leader."""
         cluster = self._clusters.get(system)
         return cluster is not None and bool(cluster.expected) and cluster.settled()
 
     def lost_events(self, system: Key) -> int:
-        """Events that members sent and the operator never got (their ids are missing)."""
+        """Returns how many of the members' events never arrived, judging by gaps in their ids."""
         cluster = self._clusters.get(system)
         return 0 if cluster is None else sum(follower.lost for follower in cluster.followers.values())
 
     def subscribe(self, system: Key, callback: Subscriber, *, replay: bool = True) -> Callable[[], None]:
-        """Calls back with every event of the cluster's members, each once, in each member's order;
-        with `replay` first with those remembered (at most REMEMBERED). Returns how to end it.
+        """Calls `callback` once with each event of the system's members, and returns a function that
+        unsubscribes.
 
-        May be called before the cluster exists. The callback must not block; what it raises is
-        logged and does not end the subscription.
+        Each member's events come in order. With `replay`, the remembered events come first. The system need
+        not exist yet. The callback must not block; an exception in it is logged and does not end the
+        subscription.
         """
         cluster = self._cluster(system)
         if replay:
@@ -207,8 +209,11 @@ class MembersHub:
 
     @contextmanager
     def hurried(self, system: Key) -> Iterator[None]:
-        """While inside, the cluster's members are polled every FAST_S, or every POLL_INTERVAL_S if they have
-        no event stream, within MOST_POLLS_PER_S."""
+        """Returns a context in which the system's members are polled at the fast interval.
+
+        That is `FAST_POLL_S`, or `EVENTLESS_POLL_S` for members without an event stream, within
+        `MAX_POLLS_PER_S`.
+        """
         cluster = self._cluster(system)
         cluster.in_a_hurry += 1
         for follower in cluster.followers.values():

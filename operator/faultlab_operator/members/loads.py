@@ -38,7 +38,7 @@ def hub_name_of(pod: str) -> str:
 
 
 class _Load:
-    """One load pod polled until closed."""
+    """Polls the status of one load pod until its task is cancelled."""
 
     def __init__(
         self, http: aiohttp.ClientSession, name: str, address: str, port: int, on_status: Callable[[], None]
@@ -85,7 +85,10 @@ class _Load:
 
 
 class LoadsHub:
-    """Follows load pods; the LoadTest reconciler says which (`follow`, `forget`)."""
+    """Polls load pods and sends them commands.
+
+    The LoadTest reconciler registers them (`follow`, `forget`).
+    """
 
     def __init__(self, http: aiohttp.ClientSession, *, port: int = LOCUST_PORT) -> None:
         self._http = http
@@ -99,9 +102,9 @@ class LoadsHub:
         self._listeners.append(listener)
 
     def follow(self, namespace: str, name: str, address: str, *, notify: bool = True) -> None:
-        """Follows the load pod of LoadTest `name` at its pod IP.
+        """Starts polling the load pod of the LoadTest `name` at its pod IP.
 
-        The other pods get names that no LoadTest can have, and listeners are not notified about them.
+        For a pod that belongs to no LoadTest, pass a name from `make_hub_name` and `notify=False`.
         """
         key = (namespace, name)
         known = self._loads.get(key)
@@ -125,18 +128,18 @@ class LoadsHub:
         await asyncio.gather(*self._closing, return_exceptions=True)
 
     def status(self, namespace: str, name: str) -> LoadStatus | None:
-        """The last status that the load pod gave; None before its first answer."""
+        """Returns the load pod's last status; None before its first response."""
         load = self._loads.get((namespace, name))
         return None if load is None else load.status
 
     def reachable(self, namespace: str, name: str) -> bool:
-        """Whether the last poll was answered."""
+        """Returns whether the load answered the last poll."""
         load = self._loads.get((namespace, name))
         return load is not None and load.reachable
 
     @contextlib.contextmanager
     def hurried(self, namespace: str, name: str) -> Iterator[None]:
-        """While inside, the load is polled every FAST_S. Does nothing for one that is not followed."""
+        """Returns a context in which the load is polled every `FAST_POLL_S`, if it is followed."""
         load = self._loads.get((namespace, name))
         if load is None:
             yield
@@ -149,16 +152,17 @@ class LoadsHub:
             load.hurries -= 1
 
     async def finish(self, namespace: str, name: str) -> None:
-        """Asks the load to stop, read every key once more and close its history; safe to repeat.
+        """Tells the load to stop, read every key once more and close its history. It is safe to repeat.
 
-        Raises MemberUnreachable if the load pod does not take the request.
+        Raises MemberUnreachable if the load pod does not accept the request.
         """
         await self._post(namespace, name, "finish", b"")
 
     async def offer(self, namespace: str, name: str, offer: LoadOffer) -> None:
         """Changes the offered load; idempotent.
 
-        Raises MemberUnreachable if the load pod does not take the request, as one that ends does not.
+        Raises MemberUnreachable if the load pod does not accept the request, for example because it is
+        finishing.
         """
         await self._post(namespace, name, "offer", msgspec.json.encode(offer))
 
@@ -169,14 +173,18 @@ class LoadsHub:
     async def inform(self, namespace: str, name: str, news: LabNews) -> None:
         """Sends the lab's events to the load, for its page.
 
-        Raises MemberUnreachable if the load pod does not take it, as one of an earlier release does not.
+        Raises MemberUnreachable if the load pod does not accept them, as a pod of an earlier release does
+        not.
         """
         await self._post(namespace, name, "lab", msgspec.json.encode(news), poll_after=False)
 
     async def _post(
         self, namespace: str, name: str, what: str, body: bytes, *, poll_after: bool = True, token: str = ""
     ) -> None:
-        """`poll_after`: what the load does may have changed."""
+        """Posts to one of the load's endpoints.
+
+        `poll_after` polls at once, since the status may have changed.
+        """
         load = self._at(namespace, name)
         try:
             async with self._http.post(
@@ -197,10 +205,10 @@ class LoadsHub:
     async def fetch_history(
         self, namespace: str, name: str, path: Path, *, longest: int, timeout_s: float = 60
     ) -> int:
-        """Writes the history as it is now to `path`, and says how many bytes.
+        """Downloads the current history to `path`, and returns its size in bytes.
 
-        Raises MemberUnreachable if it cannot be fetched completely, StorageError if it is longer than
-        `longest` bytes or the disk is full; `path` is then not touched.
+        Raises MemberUnreachable if it cannot be fetched completely, and StorageError if it is longer than
+        `max_bytes` or the disk is full. `path` is then left unchanged.
         """
         load = self._at(namespace, name)
         partial = path.with_name(path.name + ".partial")
@@ -236,9 +244,9 @@ class LoadsHub:
     async def fetch_page(
         self, namespace: str, name: str, path: str, *, longest: int, token: str = ""
     ) -> bytes:
-        """Fetches this path from Locust's web UI, reading at most `longest` bytes.
+        """Fetches this path from Locust's web UI, and returns the body.
 
-        Raises MemberUnreachable if it cannot be fetched, or is longer.
+        Raises MemberUnreachable if it cannot be fetched, or is longer than `max_bytes`.
         """
         load = self._at(namespace, name)
         body = bytearray()
@@ -275,7 +283,7 @@ def _nobody_listens() -> None:
 
 @contextlib.contextmanager
 def _on_disk() -> Iterator[None]:
-    """Distinguishes errors of the operator's own disk from those of the connection, which is tried again."""
+    """Turns an OSError into a StorageError, so that it is not taken for a connection error and retried."""
     try:
         yield
     except OSError as error:
@@ -283,7 +291,9 @@ def _on_disk() -> Iterator[None]:
 
 
 def _write_whole(out: FileIO, chunk: bytes) -> None:
-    """Unbuffered, so that what a full disk did not take is noticed here and not when the file is closed."""
-    left = memoryview(chunk)
-    while left:
-        left = left[out.write(left) :]
+    """Writes all of the chunk to an unbuffered file, so that a full disk is noticed here and not at the
+    close.
+    """
+    remaining = memoryview(chunk)
+    while remaining:
+        remaining = remaining[out.write(remaining) :]

@@ -1,4 +1,4 @@
-"""Server-sent events as a member's `/events` sends them."""
+"""Reads the server-sent events of a member's `/events` endpoint."""
 
 from collections.abc import AsyncIterator
 from typing import Final
@@ -12,7 +12,7 @@ from faultlab.contract.wording import worded
 from faultlab_operator.errors import MemberUnreachable
 
 LONGEST_LINE: Final = 256 * 1024
-"""A line longer than this is not a member's; the connection is dropped."""
+"""A longer line cannot come from a member, so the connection is dropped."""
 
 SILENCE_S: Final = 15.0
 """Reconnect a stream that is idle this long: it is indistinguishable from a lost peer."""
@@ -23,9 +23,9 @@ _decode = msgspec.json.Decoder(MemberEvent).decode
 async def member_events(
     http: aiohttp.ClientSession, url: str, after: int | None
 ) -> AsyncIterator[MemberEvent]:
-    """Events from `url` after the id given, for as long as the connection holds.
+    """Yields the events from `url` that follow the id `after`, until the connection ends.
 
-    Raises MemberUnreachable where there is no such stream or what comes is not one.
+    Raises MemberUnreachable if the URL cannot be read, or does not serve a valid event stream.
     """
     headers = {"Accept": "text/event-stream"}
     if after is not None:
@@ -42,7 +42,7 @@ async def member_events(
 
 
 async def _data_lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
-    """The `data:` of each event; a member's are one line each."""
+    """Yields the `data:` field of each event. A member writes each on a single line."""
     async for line in content:
         if len(line) > LONGEST_LINE:
             raise ValueError(f"a line of more than {LONGEST_LINE} bytes")

@@ -1,1 +1,1 @@
-"""Turns a finished run into the documents that the lab's page shows."""
+"""Turns a finished run into the documents that the web UI shows."""

@@ -20,7 +20,7 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import Place
 
 MAX_NAMED_ABSENT: Final = 2
-"""The names of a Deployment's pods are long, and the picture shows which they are."""
+"""More absent pods of a workload are only counted: their names are long, and the diagram shows them."""
 
 
 class Members:
@@ -44,27 +44,32 @@ class Members:
         self._drawings = {name: drawing_of(_manifest(record, name)) for name in record.members}
 
     def changes(self, events: Sequence[RunEvent]) -> Iterator[System | Tick | Holds | Spread]:
-        """Yields a `System` whenever a member's state changes, a `Tick` for each checkpoint of a member's
-        log, and the documents that the system itself derives from an event."""
+        """Yields the replay's documents for these events, in order of time.
+
+        They are a `System` whenever a member's state changes, a `Tick` for each checkpoint of a member's log,
+        and the documents that the system itself derives from an event.
+        """
         reported = [event for event in events if event.source == "member" and event.subject in self._homes]
-        led = {self._homes[event.subject or ""] for event in reported if is_election(event)}
-        moves = [event for event in comings_and_goings(events) if event.subject in self._homes]
-        reported = sorted([*reported, *self._silent(events), *moves], key=lambda event: event.wall_time)
-        self._absent = absent_at(moves)
+        systems_with_leader = {self._homes[event.subject or ""] for event in reported if is_election(event)}
+        joins_and_leaves = [event for event in comings_and_goings(events) if event.subject in self._homes]
+        reported = sorted(
+            [*reported, *self._silent(events), *joins_and_leaves], key=lambda event: event.wall_time
+        )
+        self._absent = absent_at(joins_and_leaves)
         for name in self._views:
-            yield self._document(name, self._began_ms, name in led)
+            yield self._document(name, self._began_ms, name in systems_with_leader)
         for at_ms, member, event in self._moments(reported):
             name = self._homes[member]
             if event is None:
-                yield self._document(name, at_ms, name in led)
+                yield self._document(name, at_ms, name in systems_with_leader)
             elif event.source == "scenario":
                 if event.type == JOINED:
                     self._absent = self._absent - {member}
                 else:
                     self._absent = self._absent | {member}
-                yield self._document(name, at_ms, name in led)
+                yield self._document(name, at_ms, name in systems_with_leader)
             else:
-                yield from self._apply(member, event, at_ms, name in led)
+                yield from self._apply(member, event, at_ms, name in systems_with_leader)
 
     def _apply(
         self, member: str, event: RunEvent, at_ms: int, is_led: bool
@@ -73,8 +78,11 @@ class Members:
         name = self._homes[member]
         system_id = self._ids[name]
         system = SYSTEMS.get(system_id.partition("/")[0])
-        if system is not None and (shown := system.display.replay_view(system_id, at_ms, event)) is not None:
-            yield shown
+        if (
+            system is not None
+            and (system_view := system.display.replay_view(system_id, at_ms, event)) is not None
+        ):
+            yield system_view
         if event.weight == "checkpoint":
             if (ends := _log_ends(event)) is not None:
                 yield Tick(at_ms, logs={system_id: {member: ends}})
@@ -87,38 +95,43 @@ class Members:
             yield self._document(name, at_ms, is_led)
 
     def _moments(self, reported: Sequence[RunEvent]) -> list[tuple[int, str, RunEvent | None]]:
-        """Returns the time, member and event of each change, in order. No event: an outage begins or ends."""
-        # A system that was there before started before the run did.
-        moments: list[tuple[int, str, RunEvent | None]] = [
+        """Returns (time, member, event) for each change, in order.
+
+        The event is None where an outage begins or ends.
+        """
+        # A system that existed before the run has earlier events. They are moved to the run's start.
+        timeline: list[tuple[int, str, RunEvent | None]] = [
             (max(self._began_ms, unix_ms(event.wall_time) or 0), event.subject or "", event)
             for event in reported
         ]
         for member, from_ms, until_ms in self._outages:
             if member in self._homes:
-                moments += [(at_ms, member, None) for at_ms in (from_ms, until_ms) if at_ms is not None]
-        return sorted(moments, key=lambda moment: moment[0])
+                timeline += [(at_ms, member, None) for at_ms in (from_ms, until_ms) if at_ms is not None]
+        return sorted(timeline, key=lambda change: change[0])
 
     def _silent(self, events: Sequence[RunEvent]) -> Iterator[RunEvent]:
         """Yields a start event for members that report none: the run only proceeds once they are up."""
-        speak = {event.subject for event in events if event.source == "member"}
-        began = [e.wall_time for e in events if e.type == "PhaseChanged" and e.subject == "WarmUp"]
-        for member in sorted(self._homes.keys() - speak) if began else ():
-            yield RunEvent(0, began[0], "member", "Started", "", subject=member)
+        reporting = {event.subject for event in events if event.source == "member"}
+        warm_up_times = [
+            event.wall_time for event in events if event.type == "PhaseChanged" and event.subject == "WarmUp"
+        ]
+        for member in sorted(self._homes.keys() - reporting) if warm_up_times else ():
+            yield RunEvent(0, warm_up_times[0], "member", "Started", "", subject=member)
 
     def _document(self, name: str, at_ms: int, is_led: bool) -> System:
         views = {member: view for member, view in self._views[name].items() if member not in self._absent}
         for member, from_ms, until_ms in self._outages:
             if member in views and from_ms <= at_ms and (until_ms is None or at_ms < until_ms):
                 views[member] = msgspec.structs.replace(views[member], reachable=False)
-        kind, namespace, short = self._ids[name].split("/")
-        key, places = Key(kind, namespace, short), self._places[name]
-        document = system_document(key, at_ms, views, places, ready=False, workloads=self._workloads)
+        kind, namespace, system_name = self._ids[name].split("/")
+        key, placements = Key(kind, namespace, system_name), self._places[name]
+        document = system_document(key, at_ms, views, placements, ready=False, workloads=self._workloads)
         absent = [view.name for view in views.values() if not view.reachable]
         ready = document.leader is not None if is_led else not absent
         # Without a leader the page says so itself; without any member the system is still starting.
-        counted = len(absent) > MAX_NAMED_ABSENT and absent[0] in self._workloads
-        who = f"{len(absent)} pods" if counted else ", ".join(absent)
-        message = f"not ready: {who}" if not is_led and 0 < len(absent) < len(views) else ""
+        is_counted = len(absent) > MAX_NAMED_ABSENT and absent[0] in self._workloads
+        absent_text = f"{len(absent)} pods" if is_counted else ", ".join(absent)
+        message = f"not ready: {absent_text}" if not is_led and 0 < len(absent) < len(views) else ""
         return msgspec.structs.replace(document, ready=ready, message=message, drawing=self._drawings[name])
 
 

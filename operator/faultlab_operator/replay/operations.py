@@ -1,4 +1,4 @@
-"""Derives outcome counts per tick and lock holders from a past run's history. Pure, but for the file."""
+"""Derives outcome counts per tick, and the holders of locks, from a past run's history."""
 
 import gzip
 from collections.abc import Iterable, Iterator
@@ -26,7 +26,7 @@ CACHE_FILE = "ticks.json.gz"
 _NS_PER_MS = 1_000_000
 _BATCH = 500
 _MAX_HANDOVERS = 24
-"""Changes of holder per tick that a replay has at their own time; beyond that it samples, to stay small."""
+"""How many changes of holder per tick are shown at their exact time. Further ones are sampled."""
 
 
 class _Counts:
@@ -38,11 +38,18 @@ class _Counts:
         self.handovers = 0
 
     def slice(self) -> Slice:
-        found = sorted(self.latencies_ms)
-        return Slice(**self.ended, p50_ms=percentile(found, 0.5), p99_ms=percentile(found, 0.99))
+        latencies_ms = sorted(self.latencies_ms)
+        return Slice(
+            **self.ended, p50_ms=percentile(latencies_ms, 0.5), p99_ms=percentile(latencies_ms, 0.99)
+        )
 
 
 class _Cache(msgspec.Struct):
+    """The saved ticks of a history.
+
+    `source` identifies the file and the arguments that they were made from.
+    """
+
     source: str
     ticks: list[Tick | Holds]
 
@@ -50,7 +57,10 @@ class _Cache(msgspec.Struct):
 def cached_ticks(
     path: Path, since_ms: int, load: str, system: str | None, requests: Requests | None = None
 ) -> Iterable[Tick | Holds]:
-    """Like `ticks`. Those of a long history are saved beside it, so that the page need not wait minutes."""
+    """Returns the result of `compute_ticks`.
+
+    For a long history, which takes minutes, it is cached on disk.
+    """
     if not is_long(path):
         return ticks(path, since_ms, load, system, requests)
     file, source = path.with_name(CACHE_FILE), _source(path, since_ms, load, system)
@@ -58,26 +68,26 @@ def cached_ticks(
         cache = decode_stored(gzip.decompress(file.read_bytes()), _Cache)
         if cache.source == source:
             return cache.ticks
-    found = list(ticks(path, since_ms, load, system, requests))
-    _save(file, _Cache(source, found))
-    return found
+    documents = list(ticks(path, since_ms, load, system, requests))
+    _save(file, _Cache(source, documents))
+    return documents
 
 
 def events_saving_ticks(
     path: Path, since_ms: int, load: str, system: str | None, requests: Requests | None = None
 ) -> Iterator[Event]:
-    """Yields a history's events. Once all are read, `cached_ticks` need not read them again."""
+    """Yields a history's events. Once all are consumed, it saves their ticks for `load_ticks`."""
     source, ticker = _source(path, since_ms, load, system), _Ticker(since_ms, load, system, requests)
 
-    def batches() -> Iterator[list[Event]]:
-        found: list[Tick | Holds] = []
+    def iter_batches() -> Iterator[list[Event]]:
+        documents: list[Tick | Holds] = []
         events = iter(read_events(path))
         while batch := list(islice(events, _BATCH)):
             yield batch
-            found += ticker.advance(batch)
-        _save(path.with_name(CACHE_FILE), _Cache(source, [*found, *ticker.finish()]))
+            documents += ticker.advance(batch)
+        _save(path.with_name(CACHE_FILE), _Cache(source, [*documents, *ticker.finish()]))
 
-    return chain.from_iterable(batches())
+    return chain.from_iterable(iter_batches())
 
 
 def _source(path: Path, since_ms: int, load: str, system: str | None) -> str:
@@ -93,8 +103,11 @@ def _save(file: Path, cache: _Cache) -> None:
 def ticks(
     path: Path, since_ms: int, load: str, system: str | None, requests: Requests | None = None
 ) -> Iterator[Tick | Holds]:
-    """Yields a history's ticks and lock holders. `since_ms` is the history's time 0, `load` the load's id and
-    `system` the lock system's id, if any. `requests` classifies those of a service. Raises HistoryError."""
+    """Yields a history's ticks and the changes of its locks' holders. Raises HistoryError.
+
+    `since_ms` is the Unix time of the history's time 0, `load` the load's id, and `system` the lock system's
+    id, if any. `requests` classifies the requests of a service.
+    """
     ticker = _Ticker(since_ms, load, system, requests)
     for change in ticker.advance(read_events(path)):
         second = (change.at_ms - since_ms) // 1000
@@ -105,7 +118,7 @@ def ticks(
 
 
 class _Ticker:
-    """Turns events into ticks, a part of the history at a time. See `ticks` for the arguments."""
+    """Turns events into ticks, one batch at a time. See `compute_ticks` for the arguments."""
 
     def __init__(self, since_ms: int, load: str, system: str | None, requests: Requests | None) -> None:
         self._since_ms, self._load, self._system, self._requests = since_ms, load, system, requests
@@ -158,16 +171,20 @@ class _Ticker:
 
 
 def _hold(held: dict[tuple[str, str], Hold], event: Event, since_ms: int) -> None:
-    """Histories of locks have a hold as `[HOLD, TOKEN]`, see contract/locks.py."""
+    """Adds or removes a lock's tenure in `held` for an acquire or release event.
+
+    Such an event's value is `[HOLD, TOKEN]`; see contract/locks.py.
+    """
     value: Any = event.value
     if event.f not in ("acquire", "release") or event.key is None or not isinstance(value, list) or not value:
         return
-    where = (event.key, str(value[0]))
+    tenure_key = (event.key, str(value[0]))
     if event.f == "release":
-        # From its invocation on: the next holder often gets the lock before the release is answered.
-        held.pop(where, None)
+        # The tenure ends when the release is invoked: the next holder often gets the lock before the
+        # response.
+        held.pop(tenure_key, None)
     elif event.type == "ok":
-        client = owner_of(where[1])[1]
+        client = owner_of(tenure_key[1])[1]
         token = value[1] if len(value) > 1 else None
         acquired_ms = since_ms + event.time // _NS_PER_MS
-        held[where] = Hold(event.key, event.member or "", client, token, acquired_ms=acquired_ms)
+        held[tenure_key] = Hold(event.key, event.member or "", client, token, acquired_ms=acquired_ms)

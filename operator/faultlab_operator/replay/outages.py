@@ -1,4 +1,4 @@
-"""When the members of a past run did not answer. A killed or paused member reports nothing. Pure."""
+"""Derives from a past run's faults when its members were down or paused, which they cannot report. Pure."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -21,12 +21,12 @@ class Outage(NamedTuple):
 
 
 def outages(faults: Iterable[Sequence[Fault]], events: Sequence[RunEvent]) -> list[Outage]:
-    """`faults`: for each fault, the documents of the steps of its life."""
+    """Returns the outages that kills and pauses caused. `faults` has each fault's documents, in order."""
     starts: dict[str, list[int]] = defaultdict(list)
     for event in events:
         if event.source == "member" and event.type == "Started" and event.subject:
             starts[event.subject].append(unix_ms(event.wall_time) or 0)
-    found: list[Outage] = []
+    intervals: list[Outage] = []
     for steps in faults:
         last = steps[-1]
         if last.began_ms is None or last.makes not in SILENCING:
@@ -36,23 +36,23 @@ def outages(faults: Iterable[Sequence[Fault]], events: Sequence[RunEvent]) -> li
             onsets = {onset.member: onset.began_ms for onset in last.onsets}
         for member, from_ms in onsets.items():
             if last.makes == "paused":
-                found += _pauses(member, from_ms, steps)
+                intervals += _pauses(member, from_ms, steps)
                 continue
             # A server that reports no start is back once the heal is verified.
             back_ms = min((at_ms for at_ms in starts[member] if at_ms > from_ms), default=last.verified_ms)
-            found.append(Outage(member, from_ms, back_ms))
-    return found
+            intervals.append(Outage(member, from_ms, back_ms))
+    return intervals
 
 
 def starting_pods(faults: Iterable[FaultRecord]) -> Iterator[Outage]:
-    """A pod that replaces another serves nobody until it is Ready."""
+    """Yields an outage for each replacement pod, from its appearance until it is Ready."""
     for fault in faults:
         for pod in fault.replacement.successors if fault.replacement else ():
             yield Outage(pod.name, unix_ms(pod.seen_at) or 0, unix_ms(pod.ready_at))
 
 
 def _pauses(member: str, onset_ms: int, steps: Sequence[Fault]) -> Iterator[Outage]:
-    """Yields each stretch in which the fault held; it may have been lifted in between."""
+    """Yields each interval in which a pause was in effect. The fault may have been lifted in between."""
     since_ms: int | None = None
     for step in steps:
         if step.phase == "standing" and since_ms is None:

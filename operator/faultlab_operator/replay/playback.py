@@ -1,12 +1,13 @@
 """Rebuilds the live view's documents from a past run's files.
 
-A child of the operator, whose loop must not wait: `python -m faultlab_operator.replay.playback DIR`
-writes a `Replay` to its output. Exits 2 with a message where the directory is not a run's.
+`python -m faultlab_operator.replay.playback DIR` prints a `Replay`, or exits 2 with a message if the
+directory is not a run's. The operator calls it as a subprocess, so that its event loop is not blocked.
 """
 
 import re
 import sys
 from collections.abc import Iterator, Sequence
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -66,13 +67,13 @@ class Recorded:
     """The record, events and verdict in a run's directory."""
 
     def __init__(self, directory: Path) -> None:
-        """Raises RecordError where it is not a run's."""
+        """Reads the directory. Raises RecordError if it is not a run's."""
         self.directory = directory
         self.record: RunRecord = read_record(directory)
         events = read_run_events(directory)
-        over = next((each.wall_time for each in events if each.subject == "Done"), "9")
+        done_at = next((event.wall_time for event in events if event.subject == "Done"), "9")
         # Events during teardown are not part of the run.
-        self.events = [event for event in events if event.wall_time <= over]
+        self.events = [event for event in events if event.wall_time <= done_at]
         self.began_ms = unix_ms(self.record.started_at) or 0
         self.verdict = read_verdict(directory)
 
@@ -83,17 +84,20 @@ class Recorded:
 
 
 def replay(directory: Path, verdict: VerdictDocument | None = None) -> Replay:
-    """`verdict`: one that the directory does not have yet. Raises RecordError where it is not a run's."""
+    """Builds the replay of a stored run. Raises RecordError if the directory is not a run's.
+
+    `verdict` is used in place of the stored verdict, for a run whose verdict has not been saved yet.
+    """
     run = Recorded(directory)
     run.verdict = verdict or run.verdict
     marks = list(marks_of(run))
     faults = [list(fault_steps(run, fault)) for fault in run.record.faults]
-    silent = [*outages(faults, run.events), *starting_pods(run.record.faults)]
+    member_outages = [*outages(faults, run.events), *starting_pods(run.record.faults)]
     changes: list[Change] = [
         *_runs(run),
-        *Members(run.record, run.system_id, silent).changes(run.events),
+        *Members(run.record, run.system_id, member_outages).changes(run.events),
         *_loads(run),
-        *(change for steps in faults for change in steps),
+        *chain.from_iterable(faults),
         *marks,
         *_wrong_answers(run),
         *_ticks(run, marks),
@@ -105,16 +109,17 @@ def replay(directory: Path, verdict: VerdictDocument | None = None) -> Replay:
 def _last_of_each(changes: list[Change]) -> Iterator[Change]:
     """Keeps only the last change to each object within a millisecond."""
     last: dict[tuple[object, ...], int] = {}
-    for number, each in enumerate(changes):
-        last[type(each), each.at_ms, getattr(each, "id", number)] = number
-    for number in sorted(last.values()):
-        yield changes[number]
+    for index, change in enumerate(changes):
+        last[type(change), change.at_ms, getattr(change, "id", index)] = index
+    for index in sorted(last.values()):
+        yield changes[index]
 
 
 def _runs(run: Recorded) -> Iterator[Run]:
     record, verdict = run.record, run.verdict
     spans = tuple(
-        PhaseSpan(each.name, unix_ms(each.started_at) or 0, unix_ms(each.ended_at)) for each in record.phases
+        PhaseSpan(phase.name, unix_ms(phase.started_at) or 0, unix_ms(phase.ended_at))
+        for phase in record.phases
     )
     expect = record.scenario_spec.expect
     document = Run(
@@ -127,7 +132,7 @@ def _runs(run: Recorded) -> Iterator[Run]:
         began_ms=run.began_ms,
         expects=tuple(map(expectation, expect)),
         intended=intended(expect),
-        meanings=meanings(expect, () if verdict is None else (each.name for each in verdict.checks)),
+        meanings=meanings(expect, () if verdict is None else (check.name for check in verdict.checks)),
         systems=tuple(run.system_id(name) for name in record.members),
         files={name: path.stat().st_size for name in ARTIFACTS if (path := run.directory / name).exists()},
     )
@@ -136,12 +141,14 @@ def _runs(run: Recorded) -> Iterator[Run]:
         yield msgspec.structs.replace(document, at_ms=span.began_ms, phase=span.name, phases=so_far)
     if verdict is not None:
         ended_ms = _ended_ms(run, verdict, spans)
-        last = tuple(msgspec.structs.replace(each, ended_ms=each.ended_ms or ended_ms) for each in spans)
+        closed_spans = tuple(
+            msgspec.structs.replace(phase, ended_ms=phase.ended_ms or ended_ms) for phase in spans
+        )
         yield msgspec.structs.replace(
             with_lesson(document, verdict),
             at_ms=ended_ms,
             phase="Done",
-            phases=last,
+            phases=closed_spans,
             ended_ms=ended_ms,
             verdict=verdict.verdict,
             reasons=verdict.reasons,
@@ -153,7 +160,7 @@ def _ended_ms(run: Recorded, verdict: VerdictDocument, spans: Sequence[PhaseSpan
 
     A run may have been judged again days later, and a simulated run is judged by the real clock.
     """
-    last_ms = max([run.began_ms, *(each.ended_ms or each.began_ms for each in spans)])
+    last_ms = max([run.began_ms, *(span.ended_ms or span.began_ms for span in spans)])
     judged_ms = unix_ms(verdict.ended_at) or 0
     judged_within_ms = 2000 * run.record.check_deadline_s
     return judged_ms if last_ms <= judged_ms <= last_ms + judged_within_ms else last_ms
@@ -180,10 +187,12 @@ def _loads(run: Recorded) -> Iterator[Load]:
         pods, system = _writers(run)
     load = Load(since_ms, _load_id(run), system, pods, "running", spec.get("users") or 0)
     yield load
-    for phase, text in (("FinalRead", "finishing"), ("Check", "finished")):
-        for each in record.phases:
-            if each.name == phase:
-                yield msgspec.structs.replace(load, at_ms=unix_ms(each.started_at) or 0, phase=text)
+    for run_phase, load_phase in (("FinalRead", "finishing"), ("Check", "finished")):
+        for phase_record in record.phases:
+            if phase_record.name == run_phase:
+                yield msgspec.structs.replace(
+                    load, at_ms=unix_ms(phase_record.started_at) or 0, phase=load_phase
+                )
 
 
 def _writers(run: Recorded) -> tuple[tuple[str, ...], str | None]:
@@ -232,7 +241,7 @@ def _later_steps(fault: FaultRecord) -> Iterator[tuple[str | None, str, str | No
 
 
 def _fault_manifest(record: RunRecord, fault: FaultRecord) -> dict[str, Any]:
-    """Returns the fault's manifest. Its spec is that in the timeline, if the fault comes from there."""
+    """Returns the fault's manifest, with the spec from the scenario's timeline if it comes from there."""
     spec = fault.spec
     for index, entry in enumerate(record.spec.get("timeline", ())):
         if fault_name(record.scenario, index) == fault.name:
@@ -269,9 +278,12 @@ def _fault_document(run: Recorded, fault: FaultRecord, parsed: FaultResource | N
 
 
 def marks_of(run: Recorded, *, everything: bool = False) -> Iterator[Mark]:
-    """Yields the events of the members, the run and its load. With `everything` also those of faults and
-    phases, for which a replay has other documents."""
-    home = {member: run.system_id(name) for member, name in homes(run.record).items()}
+    """Yields a timeline mark for each event of the members, the run and its load.
+
+    With `everything`, events of faults and phases are included, although a replay has other documents for
+    them.
+    """
+    system_by_member = {member: run.system_id(name) for member, name in homes(run.record).items()}
     for event in run.events:
         has_document = (
             event.source == "fault" and event.type not in POD_EVENTS
@@ -279,14 +291,14 @@ def marks_of(run: Recorded, *, everything: bool = False) -> Iterator[Mark]:
         if event.weight == "checkpoint" or (has_document and not everything):
             continue
         subject, is_member = event.subject or "", event.source == "member"
-        about = _load_id(run) if event.source == "load" else run.directory.name
-        system = SYSTEMS.get(home.get(subject, "").partition("/")[0]) if is_member else None
+        source_id = _load_id(run) if event.source == "load" else run.directory.name
+        system = SYSTEMS.get(system_by_member.get(subject, "").partition("/")[0]) if is_member else None
         yield Mark(
             at_ms=unix_ms(event.wall_time) or 0,
             event=event.type,
             message=event.message,
             weight=event.weight or "news",
-            of=home.get(subject) if is_member else about,
+            of=system_by_member.get(subject) if is_member else source_id,
             member=subject if is_member else None,
             term=event.term,
             leader=event.leader,
@@ -297,19 +309,22 @@ def marks_of(run: Recorded, *, everything: bool = False) -> Iterator[Mark]:
 
 
 def _wrong_answers(run: Recorded) -> Iterator[Mark]:
-    """Marks the moments at which clients got wrong answers."""
+    """Yields a mark for each time at which a client got a provably wrong response."""
     since_ms = unix_ms(run.record.load_started_at)
     if run.verdict is None or since_ms is None:
         return
     for proof in proofs_of(run.verdict.checks, since_ms):
-        for one in proof.operations:
-            if one.id == proof.misfit and one.to_ms is not None:
-                text = f"client {one.client} {one.did} on {proof.key or 'the key'}, which cannot be true"
-                yield Mark(round(one.to_ms), "WrongAnswer", text, "alarm", _load_id(run), one.member)
+        for operation in proof.operations:
+            if operation.id == proof.misfit and operation.to_ms is not None:
+                key = proof.key or "the key"
+                text = f"client {operation.client} {operation.did} on {key}, which cannot be true"
+                yield Mark(
+                    round(operation.to_ms), "WrongAnswer", text, "alarm", _load_id(run), operation.member
+                )
 
 
 def history_for_replay(directory: Path) -> Iterator[Event]:
-    """The events of a long run. Reading all of them saves `replay` from reading them again."""
+    """Yields the history's events. Consuming all of them caches the ticks for `build_replay`."""
     run = Recorded(directory)
     path, since_ms = directory / HISTORY_FILE, unix_ms(run.record.load_started_at)
     if since_ms is None:
@@ -322,6 +337,7 @@ def _requests(run: Recorded) -> Requests | None:
 
 
 def _ticks(run: Recorded, marks: Sequence[Mark]) -> Iterator[Change]:
+    """Yields the documents that come from the history: ticks, lock holders, and marks that systems add."""
     path, since_ms = run.directory / HISTORY_FILE, unix_ms(run.record.load_started_at)
     if since_ms is None or not path.exists():
         return
@@ -337,11 +353,11 @@ def _ticks(run: Recorded, marks: Sequence[Mark]) -> Iterator[Change]:
 
 def main() -> int:
     try:
-        found = replay(Path(sys.argv[1]))
+        document = replay(Path(sys.argv[1]))
     except RecordError as error:
         print(error, file=sys.stderr)
         return 2
-    sys.stdout.buffer.write(msgspec.json.encode(found))
+    sys.stdout.buffer.write(msgspec.json.encode(document))
     return 0
 
 

@@ -1,4 +1,4 @@
-"""Which pods a system that the lab did not make had at each moment of a past run. Pure."""
+"""Tracks which pods a user's own system had at each time of a past run. Pure."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -11,11 +11,13 @@ LEFT: Final = "PodLeft"
 
 
 def homes(record: RunRecord) -> dict[str, str]:
-    """The system of each member, and of each pod that was replaced."""
-    found = {member: name for name, members in record.members.items() for member in members}
+    """Returns the name of the system of each member, and of each pod that was replaced."""
+    system_by_pod: dict[str, str] = {}
+    for name, members in record.members.items():
+        system_by_pod |= dict.fromkeys(members, name)
     for name, pods in record.passing.items():
-        found |= {pod: name for pod in pods if pod in record.workloads and name in record.members}
-    return found
+        system_by_pod |= {pod: name for pod in pods if pod in record.workloads and name in record.members}
+    return system_by_pod
 
 
 def comings_and_goings(events: Iterable[RunEvent]) -> list[RunEvent]:
@@ -23,7 +25,10 @@ def comings_and_goings(events: Iterable[RunEvent]) -> list[RunEvent]:
 
 
 def absent_at(events: Iterable[RunEvent], wall_time: str = "") -> set[str]:
-    """The pods that had left by that time, or were still to join. By default at the run's start."""
+    """Returns the pods that had left by `wall_time`, or had not joined yet.
+
+    The default is the run's start.
+    """
     absent: dict[str, bool] = {}
     for event in sorted(comings_and_goings(events), key=lambda event: event.wall_time):
         if event.wall_time <= wall_time:

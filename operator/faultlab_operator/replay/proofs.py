@@ -27,15 +27,21 @@ from faultlab_operator.systems import SYSTEMS
 MOST_DRAWN: Final = 40
 """The most operations or events that one proof can show legibly."""
 EXAMPLES: Final = 5
-"""The number of lost writes shown; each is a proof by itself."""
+"""How many lost writes or failed requests are shown; each is a proof by itself."""
 _MODELS: Final = {"linearizable": MODEL, "promisedReads": STALE_MODEL}
-"""By the check's name; other checks are called as their model."""
+"""The model's name for the checks that are not named after their model."""
 _CONTRADICTION: Final = "Members reported things that cannot both be true."
-_REPORTED: Final = {event: why for system in SYSTEMS.values() for event, why in system.display.proves.items()}
+_REPORTED: Final[dict[str, str]] = {}
+"""What each type of member event proves, according to its system."""
+for _system in SYSTEMS.values():
+    _REPORTED.update(_system.display.proves)
 
 
 def proofs(directory: Path) -> Proofs:
-    """Reads the proofs of a stored run; none without a verdict. Raises RecordError where it is no run's."""
+    """Returns the proofs of a stored run; empty if it has no verdict.
+
+    Raises RecordError if it is not a run.
+    """
     verdict = read_verdict(directory)
     if verdict is None:
         return Proofs()
@@ -43,83 +49,91 @@ def proofs(directory: Path) -> Proofs:
 
 
 def proofs_of(checks: Sequence[CheckRecord], since_ms: int) -> Iterator[Proof]:
-    """`since_ms`: when the history's time is 0."""
+    """Yields the proofs in the checks' evidence. `since_ms` is the Unix time of the history's time 0."""
     for check in checks:
-        found = check.evidence
-        if not isinstance(found, Mapping):
+        evidence = check.evidence
+        if not isinstance(evidence, Mapping):
             continue
-        if found.get("holders"):
-            yield _two_holders(check, found, since_ms)
+        if evidence.get("holders"):
+            yield _two_holders(check, evidence, since_ms)
             continue
-        if found.get("requests"):
-            yield _requests(check, found, since_ms)
-        if found.get("window"):
-            yield _window(check, found, since_ms)
-        if found.get("cycle"):
-            yield _cycle(check, found, since_ms)
-        elif found.get("operations"):
-            yield _operations(check, found["operations"], found.get("count", 0), since_ms)
-        if found.get("stale"):
-            # The one that the headline measures; earlier releases kept only the first ones.
-            yield _stale(check, found.get("stalest") or found["stale"][0], found["count"], since_ms)
-        if found.get("gone"):
-            yield _gone(check, found["gone"], found["count"], since_ms)
-        if found.get("events"):
-            why = found.get("why") or _REPORTED.get(found["events"][0]["type"], _CONTRADICTION)
-            yield Proof(check.name, why, events=tuple(map(_mark, found["events"][:MOST_DRAWN])))
+        if evidence.get("requests"):
+            yield _requests(check, evidence, since_ms)
+        if evidence.get("window"):
+            yield _window(check, evidence, since_ms)
+        if evidence.get("cycle"):
+            yield _cycle(check, evidence, since_ms)
+        elif evidence.get("operations"):
+            yield _operations(check, evidence["operations"], evidence.get("count", 0), since_ms)
+        if evidence.get("stale"):
+            # Show the stalest read, which the headline measures. Earlier releases kept only the first reads.
+            yield _stale(check, evidence.get("stalest") or evidence["stale"][0], evidence["count"], since_ms)
+        if evidence.get("gone"):
+            yield _gone(check, evidence["gone"], evidence["count"], since_ms)
+        if evidence.get("events"):
+            why = evidence.get("why") or _REPORTED.get(evidence["events"][0]["type"], _CONTRADICTION)
+            yield Proof(check.name, why, events=tuple(map(_mark, evidence["events"][:MOST_DRAWN])))
 
 
 def _operations(check: CheckRecord, found: Sequence[Mapping[str, Any]], count: int, since_ms: int) -> Proof:
-    """Bars, unless some were refused: a bar is the time within which an operation took effect."""
-    operations = [_operation(each) for each in found[:MOST_DRAWN]]
+    """Returns a proof that draws the operations as bars, or lists them if any was refused.
+
+    A bar is the time within which an operation took effect, which a refused operation did not.
+    """
+    operations = [_operation(encoded) for encoded in found[:MOST_DRAWN]]
     others = max(count, len(found)) - len(operations)
-    if all(one.outcome != "fail" for one in operations):
-        bars = tuple(_offending(one, since_ms, with_key=True) for one in operations)
+    if all(operation.outcome != "fail" for operation in operations):
+        bars = tuple(_offending(operation, since_ms, with_key=True) for operation in operations)
         return Proof(check.name, check.message, operations=bars, others=others)
     listed = tuple(
-        Mark(since_ms + one.start // NS_PER_MS, "Operation", _reported(one), "alarm") for one in operations
+        Mark(since_ms + operation.start // NS_PER_MS, "Operation", _reported(operation), "alarm")
+        for operation in operations
     )
     return Proof(check.name, check.message, events=listed, others=others)
 
 
 def _reported(one: Operation) -> str:
-    """`client 3 at demo-0 asked for write 5 (x), which was refused after 2.0 s: no leader`."""
-    who = f"client {one.process}" + (f" at {one.last_member}" if one.last_member else "")
+    """Describes an operation in a sentence, with its client and outcome.
+
+    Example: `client 3 at demo-0 asked for write 5 (x), which was refused after 2.0 s: no leader`.
+    """
+    client = f"client {one.process}" + (f" at {one.last_member}" if one.last_member else "")
     key = "" if one.key is None else f" ({one.key})"
     if one.outcome != "fail":
-        return f"{who} {_did(one)}{key}" + (", but got no answer" if one.outcome == "info" else "")
-    asked = f"{one.f} {in_words(one.value, of=one.f)}" if one.value else one.f
+        return f"{client} {_did(one)}{key}" + (", but got no answer" if one.outcome == "info" else "")
+    request = f"{one.f} {in_words(one.value, of=one.f)}" if one.value else one.f
     waited = "" if one.end is None else f" after {duration(one.end - one.start)}"
     reason = f": {one.error}" if one.error else ""
-    return f"{who} asked for {asked}{key}, which was refused{waited}{reason}"
+    return f"{client} asked for {request}{key}, which was refused{waited}{reason}"
 
 
 def _requests(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof:
-    """A list, because the order of requests, which a drawing shows, proves nothing."""
+    """Returns a proof that lists failed requests. A drawing would show their order, which proves nothing."""
     marks = tuple(
         Mark(
-            since_ms + each["startNs"] // NS_PER_MS,
+            since_ms + request["startNs"] // NS_PER_MS,
             "Request",
-            f"{each['endpoint']}: {what_happened(each)}, {duration(each['latencyNs'])}",
+            f"{request['endpoint']}: {what_happened(request)}, {duration(request['latencyNs'])}",
             "alarm",
         )
-        for each in found["requests"][:EXAMPLES]
+        for request in found["requests"][:EXAMPLES]
     )
     why = f"{check.name}: {check.message}. {counted(found['count'], 'request')} in all, beginning with:"
     return Proof(check.name, why, events=marks)
 
 
 def _cycle(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof:
-    labels = {each["index"]: each["label"] for each in found["operations"]}
+    labels = {encoded["index"]: encoded["label"] for encoded in found["operations"]}
     steps = tuple(CycleStep(labels[step["before"]], step["why"]) for step in found["cycle"])
-    others = [label for label in labels.values() if all(step.operation != label for step in steps)]
+    in_cycle = {step.operation for step in steps}
+    others = [label for label in labels.values() if label not in in_cycle]
     name = found["anomaly"]  # `capitalize` would spoil G-SI
     return Proof(
         check.name,
         f"{name[:1].upper()}{name[1:]}: each of these operations must come before the next, and the last "
         "before the first, which is impossible.",
         operations=tuple(
-            _offending(_operation(each), since_ms, with_key=True) for each in found["operations"]
+            _offending(_operation(encoded), since_ms, with_key=True) for encoded in found["operations"]
         ),
         cycle=steps,
         premises=(*others, *(step["why"] for step in found["premises"])),
@@ -128,50 +142,53 @@ def _cycle(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof
 
 def _two_holders(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof:
     holders, bars = found["holders"], []
-    for number, hold in enumerate(holders):
-        pod, client = owner_of(hold["hold"])
-        did = "held the lock until its lease ran out" if hold["expired"] else "held the lock"
-        span = _ms(hold["startNs"], since_ms), _ms(hold["endNs"], since_ms)
-        bars.append(OffendingOperation(number, did, str(client), *span, changes=True, member=pod))
-    both_ns = min(hold["endNs"] for hold in holders) - holders[1]["startNs"]
+    for number, tenure in enumerate(holders):
+        pod, client = owner_of(tenure["hold"])
+        action = "held the lock until its lease ran out" if tenure["expired"] else "held the lock"
+        span = _ms(tenure["startNs"], since_ms), _ms(tenure["endNs"], since_ms)
+        bars.append(OffendingOperation(number, action, str(client), *span, changes=True, member=pod))
+    overlap_ns = min(tenure["endNs"] for tenure in holders) - holders[1]["startNs"]
     why = (
         f"{bars[1].member} got the lock {found['key']} while {bars[0].member} still held it under a valid "
-        f"lease. Both relied on it for {duration(both_ns)}."
+        f"lease. Both relied on it for {duration(overlap_ns)}."
     )
     return Proof(check.name, why, found["key"], tuple(bars), holds=True)
 
 
 def _window(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof:
-    operations = sorted(map(_operation, found["window"]), key=lambda one: one.index)
+    """Returns a proof from a window of one key's operations that no order can explain."""
+    operations = sorted(map(_operation, found["window"]), key=lambda operation: operation.index)
     model = MODELS.get(_MODELS.get(check.name, check.name))
-    known = course(model, operations, from_start=found.get("fromStart", True)) if model is not None else None
+    possible_values = (
+        course(model, operations, from_start=found.get("fromStart", True)) if model is not None else None
+    )
     key = found.get("key")
     return Proof(
         check.name,
-        _why(key, known),
+        _why(key, possible_values),
         key,
-        tuple(_offending(one, since_ms) for one in operations[:MOST_DRAWN]),
-        () if known is None else tuple(_held(known, since_ms)),
-        None if known is None else known.stuck.index,
+        tuple(_offending(operation, since_ms) for operation in operations[:MOST_DRAWN]),
+        () if possible_values is None else tuple(_held(possible_values, since_ms)),
+        None if possible_values is None else possible_values.stuck.index,
         max(len(operations) - MOST_DRAWN, 0),
     )
 
 
 def _why(key: str | None, known: Course | None) -> str:
-    of = "the key" if key is None else f"the key {key}"
+    key_text = "the key" if key is None else f"the key {key}"
     if known is None:
         return (
-            f"These operations on {of} have no order in which every answer makes sense, although each may "
-            "have taken effect at any moment of its bar."
+            f"These operations on {key_text} have no order in which every answer makes sense, although each "
+            "may have taken effect at any moment of its bar."
         )
-    who = f"Client {known.stuck.process} {_did(known.stuck)}"
+    client_action = f"Client {known.stuck.process} {_did(known.stuck)}"
     if not known.stretches:
-        return f"{who} on {of}, which nobody had begun to write by then."
+        return f"{client_action} on {key_text}, which nobody had begun to write by then."
     values = [_plain(state) for state in known.stretches[-1].states]
-    could = values[0] if len(values) == 1 else f"{', '.join(values[:-1])} or {values[-1]}"
+    alternatives = values[0] if len(values) == 1 else f"{', '.join(values[:-1])} or {values[-1]}"
     return (
-        f"{who}, but by then {of} could only be {could}. The store gave an answer that cannot be true: these "
-        "operations have no order that explains it."
+        f"{client_action}, but by then {key_text} could only be {alternatives}. "
+        "The store gave an answer that cannot be true: these operations have no order that explains it."
     )
 
 
@@ -197,7 +214,7 @@ def _stale(check: CheckRecord, found: Mapping[str, Any], count: int, since_ms: i
         f"A client {_did(read)} on the key {read.key}. Before it asked, another had been told that it "
         f"{_did(newer)} there: the answer was out of date."
     )
-    both = tuple(_offending(one, since_ms) for one in (newer, read))
+    both = tuple(_offending(operation, since_ms) for operation in (newer, read))
     return Proof(check.name, why, read.key, both, misfit=read.index, others=count - 1)
 
 
@@ -208,8 +225,8 @@ def _gone(check: CheckRecord, writes: Sequence[Mapping[str, Any]], count: int, s
     )
     if check.damage is not None and check.damage.size > count:
         why += f" That proves {count:,} of the {check.damage.size:,.0f} losses."
-    shown = tuple(_offending(_operation(write), since_ms, with_key=True) for write in writes[:EXAMPLES])
-    return Proof(check.name, why, operations=shown, others=count - len(shown))
+    bars = tuple(_offending(_operation(write), since_ms, with_key=True) for write in writes[:EXAMPLES])
+    return Proof(check.name, why, operations=bars, others=count - len(bars))
 
 
 def _operation(found: Mapping[str, Any]) -> Operation:
@@ -244,19 +261,20 @@ def _offending(one: Operation, since_ms: int, *, with_key: bool = False) -> Offe
 
 
 def _did(one: Operation) -> str:
+    """Describes what an operation did, in the past tense: `wrote 5`, `changed 1 to 2`."""
     value, result = in_words(one.value, of=one.f), in_words(one.result)
     if one.f in ("read", "get"):
         return f"read {result}"
     if one.f == "cas" and isinstance(one.value, list) and len(one.value) == 2:
-        did = "could not change" if one.outcome == "fail" else "changed"
-        return f"{did} {in_words(one.value[0])} to {in_words(one.value[1])}"
+        verb = "could not change" if one.outcome == "fail" else "changed"
+        return f"{verb} {in_words(one.value[0])} to {in_words(one.value[1])}"
     if one.f == "incr":
         return "counted up" if one.result is None else f"counted up to {result}"
     verbs = {
         "write": f"wrote {value}",
         "put": f"wrote {value}",
         "update": f"wrote {value}",
-        # Lists show as one text, in which each value has its end in it.
+        # A list is stored as one text, in which each value ends with a comma.
         "append": f"appended {value.rstrip(',')}",
         "propose": f"proposed {value}" + ("" if one.result is None else f" and was told {result}"),
         "add": f"added {value}",

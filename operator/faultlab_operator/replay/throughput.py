@@ -1,7 +1,7 @@
-"""Interpolates throughput per tick from the totals that loads report.
+"""Interpolates throughput per tick from the totals that loads report. Pure.
 
-A load is asked several times a second at best, and never at the end of a tick. Its totals in between are
-taken to grow evenly, so that ticks add up to what it has counted, and fall at the right time. Pure.
+A load is polled several times a second at best, and never exactly at the end of a tick. Its totals are
+assumed to grow evenly in between, so that the ticks add up to its counts and fall at the right time.
 """
 
 from collections import deque
@@ -12,15 +12,15 @@ from faultlab.contract.observatory import TICK_MS, Slice
 from faultlab_operator.replay.view_model import unix_ms
 
 KNOWN: Final = 16
-"""Answers of one load that are kept."""
+"""How many statuses of one load are kept."""
 WRONG_MS: Final = 5000
-"""A load's clock that is off by more says nothing of when it answered."""
+"""If a load's clock is off by more than this, the operator's clock dates its status instead."""
 
 
 class _Sample(NamedTuple):
     at_ms: int
     totals: tuple[int, int, int]
-    """ok, fail, info."""
+    """The numbers of ok, fail and info operations so far."""
     p50_ms: float | None
     p99_ms: float | None
 
@@ -50,7 +50,7 @@ class Throughput:
         self._samples.append(_Sample(at_ms, totals, status.window.p50_ms, status.window.p99_ms))
 
     def knows(self, end_ms: int) -> bool:
-        """Whether all is known of the tick that ends then."""
+        """Returns whether the samples cover the whole tick that ends at `end_ms`."""
         return bool(self._samples) and self._samples[-1].at_ms >= end_ms
 
     def slice(self, end_ms: int) -> Slice:
@@ -69,10 +69,10 @@ class Throughput:
             if sample.at_ms >= moment_ms:
                 if before is None:
                     return self._emitted
-                part = (moment_ms - before.at_ms) / (sample.at_ms - before.at_ms)
+                fraction = (moment_ms - before.at_ms) / (sample.at_ms - before.at_ms)
                 ok, fail, info = (
-                    was + round((now - was) * part)
-                    for was, now in zip(before.totals, sample.totals, strict=True)
+                    start + round((end - start) * fraction)
+                    for start, end in zip(before.totals, sample.totals, strict=True)
                 )
                 return ok, fail, info
             before = sample
@@ -80,5 +80,5 @@ class Throughput:
 
 
 def tick_before(now_ms: int) -> int:
-    """The end of the last tick that is over."""
+    """Returns the end of the last complete tick."""
     return now_ms - now_ms % TICK_MS

@@ -1,4 +1,4 @@
-"""The values of operations in a few words, for labels and tables: never JSON that is cut somewhere."""
+"""Formats the values of operations briefly, for labels and tables, without cutting JSON in the middle."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -7,15 +7,16 @@ from faultlab.checker.values import in_json
 from faultlab_operator.common.formatting import counted
 
 LONGEST_TEXT: Final = 24
+"""The most characters of a plain value that are shown."""
 LONGEST: Final = 60
-"""Characters of a plain value, and of all parts of a list or a record."""
+"""The most characters for all elements of a list or a record together."""
 
 
 def in_words(value: Any, of: str = "") -> str:
-    """`17`, `[1, 2]`, `[40 items, the last 17]`, `o0-1 (item mug, units 2)`.
+    """Formats a value briefly: `17`, `[1, 2]`, `[40 items, the last 17]`, `o0-1 (item mug, units 2)`.
 
-    `of` is the operation's function. A record's field of that name, or `value`, says what the record is
-    about, and comes first.
+    `function` is the operation's function. A record's field of that name, or else its field `value`, is the
+    record's subject and comes first.
     """
     if isinstance(value, Mapping):
         return _record(value, of)
@@ -38,8 +39,8 @@ def _record(record: Mapping[str, Any], of: str) -> str:
     ]
     described = ", ".join(fields)
     if subject is not None:
-        about = in_words(record[subject])
-        return f"{about} ({described})" if 0 < len(described) <= LONGEST else about
+        subject_text = in_words(record[subject])
+        return f"{subject_text} ({described})" if 0 < len(described) <= LONGEST else subject_text
     while len(", ".join(fields)) > LONGEST:
         fields.pop()
     if not fields:
@@ -49,5 +50,5 @@ def _record(record: Mapping[str, Any], of: str) -> str:
 
 
 def _is_short(value: Any) -> bool:
-    """Whether a field can be shown whole."""
+    """Returns whether a field is short enough to be shown whole."""
     return value != "" and len(in_json(value)) <= LONGEST_TEXT and not isinstance(value, Mapping)

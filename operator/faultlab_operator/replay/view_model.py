@@ -28,11 +28,12 @@ from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS, Place
 
 
 def unix_ms(text: str | None) -> int | None:
-    """Converts an RFC 3339 time to Unix milliseconds."""
+    """Converts an RFC 3339 time to Unix milliseconds; returns None for a missing time."""
     return wall_ns(text) // NS_PER_MS if text else None
 
 
 def id_of(key: Key) -> str:
+    """Returns the id by which the web UI knows an object: `KIND/NAMESPACE/NAME`."""
     return "/".join(key)
 
 
@@ -67,9 +68,9 @@ def system_document(
 
 def _member(view: MemberView, place: Place | None, workload: str | None) -> Member:
     status = view.status
-    role, part = (None, None) if place is None else (place.role, place.part)
+    role, component = (None, None) if place is None else (place.role, place.part)
     if status is None:
-        return Member(view.name, view.reachable, place=role, part=part, workload=workload)
+        return Member(view.name, view.reachable, place=role, part=component, workload=workload)
     return Member(
         view.name,
         view.reachable,
@@ -78,14 +79,14 @@ def _member(view: MemberView, place: Place | None, workload: str | None) -> Memb
         status.term,
         status.leader,
         role,
-        part,
+        component,
         status.version or None,
         workload,
     )
 
 
 def places_of(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
-    """Returns each member's place; empty if the manifest is invalid."""
+    """Returns each member's role and component in its system; empty if the manifest is invalid."""
     try:
         return SYSTEMS[manifest["kind"]].topology.places(manifest)
     except (ValidationError, KeyError):
@@ -94,21 +95,20 @@ def places_of(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
 
 def workloads_of(manifest: Mapping[str, Any]) -> dict[str, str]:
     """Returns the name of each member's workload; empty for the lab's own systems."""
-    found = SYSTEMS[manifest["kind"]].topology.workloads(manifest)
-    return {member: workload.name for member, workload in found.items()}
+    workloads = SYSTEMS[manifest["kind"]].topology.workloads(manifest)
+    return {member: workload.name for member, workload in workloads.items()}
 
 
 def drawing_of(manifest: Mapping[str, Any]) -> Drawing | None:
-    """Returns how the page draws a system, with the settings that its picture may read."""
+    """Returns how the web UI draws a system, with the settings that its diagram may read."""
     system = SYSTEMS.get(manifest["kind"])
     if system is None or (drawing := system.display.drawing) is None:
         return None
     if drawing.picture is None:
         return drawing
     try:
-        settings = system.resource.parse(manifest).model_dump(mode="json", by_alias=True, exclude_none=True)[
-            "spec"
-        ]
+        resource = system.resource.parse(manifest)
+        settings = resource.model_dump(mode="json", by_alias=True, exclude_none=True)["spec"]
     except ValidationError:
         settings = manifest.get("spec")
     return msgspec.structs.replace(drawing, settings=settings)
@@ -135,17 +135,17 @@ def parsed_fault(manifest: Mapping[str, Any]) -> FaultResource | None:
 
 
 def edge_documents(cut: Sequence[CutEdge], degraded: Sequence[CutEdge]) -> tuple[Edge, ...]:
-    """Empty where there are so many that `bundle_documents` has them."""
+    """Returns a document for each edge; empty if there are so many that `build_bundle_documents` applies."""
     if len(cut) + len(degraded) > MAX_LISTED:
         return ()
     return (
-        *(Edge(each.source, each.target, "cut") for each in cut),
-        *(Edge(each.source, each.target, "slow") for each in degraded),
+        *(Edge(edge.source, edge.target, "cut") for edge in cut),
+        *(Edge(edge.source, edge.target, "slow") for edge in degraded),
     )
 
 
 def bundle_documents(cut: Sequence[CutEdge], degraded: Sequence[CutEdge]) -> tuple[Bundle, ...]:
-    """Empty where `edge_documents` has the edges."""
+    """Returns the edges grouped into bundles; empty if they are few enough for `build_edge_documents`."""
     if len(cut) + len(degraded) <= MAX_LISTED:
         return ()
     return (*_bundles(cut, "cut"), *_bundles(degraded, "slow"))
@@ -155,67 +155,67 @@ def _bundles(edges: Sequence[CutEdge], state: Literal["cut", "slow"]) -> list[Bu
     targets: dict[frozenset[str], list[str]] = {}
     for target, sources in sources_by_target(edges).items():
         targets.setdefault(sources, []).append(target)
-    return [Bundle(tuple(sorted(sources)), tuple(sorted(some)), state) for sources, some in targets.items()]
+    return [Bundle(tuple(sorted(sources)), tuple(sorted(group)), state) for sources, group in targets.items()]
 
 
 def makes_of(fault: FaultResource) -> str | None:
     """Returns the fault's effect on a member, from `FaultKind.makes`."""
-    makes: str | None = FAULTS[fault.kind_name].makes(fault)
-    return makes
+    effect: str | None = FAULTS[fault.kind_name].makes(fault)
+    return effect
 
 
 def with_lesson(run: Run, verdict: VerdictDocument) -> Run:
-    """Adds the verdict's words to a run's document."""
-    lesson = lesson_of(verdict)
+    """Returns a run's document with the verdict's summary, figures, checks and story added."""
+    summary = lesson_of(verdict)
     tiles = tuple(
         Tile(figure.label, quantity(figure.value, figure.unit), figure.harm and figure.value > 0)
-        for figure in lesson.figures
+        for figure in summary.figures
     )
     checks = tuple(
         CheckResult(check.name, check.result, check.message, shown=check_state(check) == "shown")
         for check in upgraded(verdict).checks
     )
     return msgspec.structs.replace(
-        run, checks=checks, lesson=lesson, tiles=tiles, story=verdict.story, headline=verdict.headline
+        run, checks=checks, lesson=summary, tiles=tiles, story=verdict.story, headline=verdict.headline
     )
 
 
 def meanings(expect: Sequence[ExpectEntry], checks: Iterable[str]) -> dict[str, str]:
     """Maps expectations and checks to their descriptions, for `Run.meanings`."""
-    found: dict[str, str] = {}
+    descriptions: dict[str, str] = {}
     for entry in expect:
         meaning = EXPECTED_ANOMALY if entry.anomaly else declaration(entry.check or "").question
-        found[expectation(entry)] = found[record_name(entry)] = meaning
+        descriptions[expectation(entry)] = descriptions[record_name(entry)] = meaning
     # The rest are invariants that nobody asked for, which are shown by their declared names.
-    return {name: declaration(name).question for name in checks} | found
+    return {name: declaration(name).question for name in checks} | descriptions
 
 
 def intended(expect: Sequence[ExpectEntry]) -> dict[str, str]:
-    """Words the anomalies that a scenario is meant to show, for `Run.intended`."""
-    found: dict[str, str] = {}
+    """Describes the anomalies that a scenario is meant to show, by expectation, for `Run.intended`."""
+    descriptions: dict[str, str] = {}
     for entry in expect:
         if entry.anomaly:
             clause = declaration(check_of_anomaly(entry.anomaly)).violated
-            where = [entry.part, entry.during]
-            words = f"{clause} ({', '.join(filter(None, where))})" if any(where) else clause
-            found[expectation(entry)] = found[record_name(entry)] = words
-    return found
+            scope = [entry.part, entry.during]
+            description = f"{clause} ({', '.join(filter(None, scope))})" if any(scope) else clause
+            descriptions[expectation(entry)] = descriptions[record_name(entry)] = description
+    return descriptions
 
 
 def expectation(each: ExpectEntry) -> str:
-    """One entry of a scenario's `expect` in a line."""
-    what = each.check or f"anomaly {each.anomaly}"
-    of = f" of {each.of}" if each.of else ""
+    """Formats one entry of a scenario's `expect` as a line of text."""
+    subject = each.check or f"anomaly {each.anomaly}"
+    target = f" of {each.of}" if each.of else ""
     during = f" during {each.during}" if each.during else ""
     relative = f" times that during {each.relative_to}" if each.relative_to else ""
-    return f"{what}{of}{during} {describe_bounds(each)}{relative}".rstrip()
+    return f"{subject}{target}{during} {describe_bounds(each)}{relative}".rstrip()
 
 
 def replica_counts(fields: Mapping[str, Any]) -> dict[str, Any]:
     """Picks the fields of `LogEnds` from a hosted protocol's own status."""
-    found: dict[str, Any] = {
+    picked: dict[str, Any] = {
         name: fields[name] for name in REPLICA_FIELDS if isinstance(fields.get(name), int)
     }
     if isinstance(fields.get("picture"), dict):
-        found["picture"] = fields["picture"]
-    return found
+        picked["picture"] = fields["picture"]
+    return picked

@@ -1,4 +1,4 @@
-"""The parts shared by all kinds: names, metadata, conditions and CEL rules."""
+"""The building blocks shared by all kinds: names, metadata, conditions and CEL rules."""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
@@ -17,15 +17,18 @@ DNS_LABEL: Final = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
 
 
 def worded(pattern: str, message: str, max_length: int) -> Any:
-    """Field settings of a string that must match; the schema says so by a CEL rule with a message for
-    people, because a schema's own `pattern` only recites the expression."""
+    """Returns the settings of a string field that must match `pattern`.
 
-    def in_schema(schema: dict[str, Any]) -> None:
+    The schema enforces the pattern with a CEL rule that has a readable message, because the error for a
+    schema's own `pattern` only repeats the expression.
+    """
+
+    def adjust_schema(schema: dict[str, Any]) -> None:
         schema.pop("pattern", None)
         literal = pattern.replace("\\", "\\\\")
         schema["x-kubernetes-validations"] = [{"rule": f"self.matches('{literal}')", "message": message}]
 
-    return Field(max_length=max_length, pattern=pattern, json_schema_extra=in_schema)
+    return Field(max_length=max_length, pattern=pattern, json_schema_extra=adjust_schema)
 
 
 Name = Annotated[
@@ -47,7 +50,7 @@ MemberName = Annotated[
 """A member pod's name, `SYSTEM-INDEX`."""
 
 ShownName = Annotated[str, Field(max_length=63)]
-"""A name in a status: written by the operator, so nothing checks it."""
+"""A name in a status. The operator writes it, so it needs no pattern."""
 
 Text = Annotated[str, Field(max_length=1024)]
 Time = Annotated[str, Field(max_length=40)]
@@ -68,7 +71,7 @@ class Rule:
 
 
 def system_name_rules(most: int, derived: str = "member") -> tuple[Rule, ...]:
-    """Returns the name rules of a resource whose pods are named after it; `most` limits the length."""
+    """Returns the rules for the name of a resource whose pods are named after it."""
     return (
         Rule(
             f"size(self.metadata.name) <= {most}",
@@ -103,8 +106,10 @@ class Model(BaseModel):
     def __get_pydantic_json_schema__(
         cls, schema: core_schema.CoreSchema, handler: GetJsonSchemaHandler
     ) -> dict[str, Any]:
-        """Adds the rules, and the defaults of whole sub-objects (an API server fills an object's own
-        defaults only once the object is there)."""
+        """Adds the CEL rules, and the defaults of whole sub-objects, to the schema.
+
+        The API server fills in a sub-object's own defaults only if the sub-object exists.
+        """
         reference = handler(schema)
         node = handler.resolve_ref_schema(reference)
         if cls.rules:
@@ -116,22 +121,26 @@ class Model(BaseModel):
                 continue
             default = field.get_default(call_default_factory=True, validated_data={})
             if isinstance(default, Model):
-                # In full: Kubernetes tries the rules on a default before it fills defaults in it.
+                # Spelled out in full, because Kubernetes evaluates the rules on a default before it fills in
+                # nested defaults.
                 default = default.wire()
             elif isinstance(default, list):
-                default = [each.wire() if isinstance(each, Model) else each for each in default]
+                default = [element.wire() if isinstance(element, Model) else element for element in default]
             node["properties"][field.alias or to_camel(name)]["default"] = default
         return reference
 
     def wire(self) -> dict[str, Any]:
-        """Serializes the model in camelCase, without unset fields."""
+        """Returns the model as JSON data with camelCase keys, leaving out the fields that are None."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True)
 
 
 @dataclass(frozen=True, slots=True)
 class OneOf:
-    """Restricts a string to the names in a table, which the CRD lists. The table is asked when a schema is
-    made or a value is checked, so it may rest on this module."""
+    """Restricts a string to the names in a table, which the CRD lists.
+
+    `names` is called only when a schema is built or a value is validated, so the table may depend on this
+    module.
+    """
 
     names: Callable[[], Iterable[str]]
 
@@ -237,8 +246,11 @@ class Resource(BaseModel):
 
     @classmethod
     def parse(cls, obj: Mapping[str, Any]) -> Self:
-        """Parses an object from the API server. Raises pydantic.ValidationError where the API server let
-        something through that the models do not know (an object older than its CRD)."""
+        """Parses an object from the API server.
+
+        Raises pydantic.ValidationError if the object does not fit the models, for example if it is older than
+        its CRD.
+        """
         return cls.model_validate(obj)
 
 

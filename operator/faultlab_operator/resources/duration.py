@@ -29,7 +29,7 @@ class Duration(str):
         if _match(text) is None:
             raise ValueError(f"{text!r} is not a duration: {ADVICE}")
         self = super().__new__(cls, text)
-        self.ms = sum(float(part[0].removesuffix(part[2])) * _UNIT_MS[part[2]] for part in _parts(text))
+        self.ms = sum(float(term[0].removesuffix(term[2])) * _UNIT_MS[term[2]] for term in _parts(text))
         return self
 
     @property
@@ -54,5 +54,5 @@ class Duration(str):
 
 
 def cel_pattern() -> str:
-    """PATTERN inside a CEL string literal."""
+    """Returns `PATTERN`, escaped for a CEL string literal."""
     return PATTERN.replace("\\", "\\\\")

@@ -31,7 +31,7 @@ LogicalClocks = Annotated[
 
 
 def between(field: str, least: str, most: str) -> Rule:
-    """The rule that a duration is within a range, if it is given."""
+    """Returns the rule that the duration in `field`, if it is given, is within a range."""
     value = f"duration(self.{field})"
     return Rule(
         f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
@@ -110,4 +110,6 @@ class Group(Resource):
 class LeaderlessGroup(Group):
     """A group without a single leader, and so without that column."""
 
-    columns: ClassVar[tuple[Column, ...]] = tuple(each for each in Group.columns if each.name != "Leader")
+    columns: ClassVar[tuple[Column, ...]] = tuple(
+        column for column in Group.columns if column.name != "Leader"
+    )

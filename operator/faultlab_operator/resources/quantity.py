@@ -1,4 +1,4 @@
-"""Kubernetes' quantities: as manifests write them, and as numbers."""
+"""Kubernetes quantities: their types in manifests, and their conversion to numbers."""
 
 from typing import Annotated, Any, Final
 
@@ -25,8 +25,8 @@ def _as_text(value: Any) -> Any:
 def _in_schema(schema: dict[str, Any]) -> None:
     """Makes the schema accept both `cpu: 1` and `cpu: "1"`, like Kubernetes' own quantities.
 
-    It reckons that such a string may be as long as a request, whatever maxLength says, so that only a
-    short expression keeps within what rules may cost.
+    The API server assumes that such a string may be as long as a request, whatever maxLength says. So only a
+    short expression stays within the cost limit for rules.
     """
     for key in ("type", "pattern"):
         schema.pop(key, None)
@@ -41,10 +41,10 @@ Quantity = Annotated[
     BeforeValidator(_as_text),
     Field(max_length=_MAX_LENGTH, pattern=_PATTERN, json_schema_extra=_in_schema),
 ]
-"""A Kubernetes quantity, `256Mi` or `50m`; a number of the manifest is its text here."""
+"""A Kubernetes quantity such as `256Mi` or `50m`. An integer in the manifest becomes a string."""
 
 
 def quantity(text: str) -> float:
-    """The value of a Kubernetes quantity that the CRD's rule let through."""
+    """Returns the value of a Kubernetes quantity that has passed the CRD's rule."""
     digits = text.rstrip("kKMGTim")
     return float(digits) * _UNITS[text[len(digits) :]]

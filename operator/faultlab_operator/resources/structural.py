@@ -1,9 +1,11 @@
 """Converts pydantic's JSON schema to the structural schema that an API server accepts.
 
-What a structural schema may not have, and what becomes of it: `$ref` is put in place, `anyOf` with
-null becomes the other alternative (an optional field is left out, never null), `const` becomes an
-`enum` of one, titles are dropped. Rules about `oldSelf` are dropped inside list items, where
-Kubernetes cannot tell which old item is meant.
+A structural schema forbids some constructs, which are converted:
+
+- `$ref` is inlined.
+- `anyOf` with null becomes the other alternative: an optional field is left out, never null.
+- `const` becomes an `enum` of one value, and titles are dropped.
+- Rules about `oldSelf` are dropped inside list items, where Kubernetes cannot tell which old item is meant.
 """
 
 from typing import Any
@@ -17,13 +19,13 @@ _TRANSITION = "oldSelf"
 
 
 def structural(model: type[Model]) -> Schema:
-    """The schema of a model, complete in itself."""
+    """Returns a model's structural schema, which has no references."""
     raw = model.model_json_schema(by_alias=True, mode="validation")
     return _clean(raw, raw.get("$defs", {}), in_list=False)
 
 
 def validations(rules: tuple[Rule, ...]) -> list[dict[str, str]]:
-    """Rules as `x-kubernetes-validations`."""
+    """Converts rules to the entries of `x-kubernetes-validations`."""
     return [{"rule": rule.rule, "message": rule.message} for rule in rules]
 
 
@@ -52,9 +54,12 @@ def _clean(node: Schema, definitions: dict[str, Schema], *, in_list: bool) -> Sc
 
 
 def _resolved(node: Schema, definitions: dict[str, Schema]) -> Schema:
-    """The node without `$ref` and `anyOf`; sibling keywords (description, default) take precedence."""
+    """Returns the node without `$ref` and `anyOf`.
+
+    Sibling keywords (description, default) take precedence.
+    """
     while "$ref" in node or "anyOf" in node:
-        beside = {key: value for key, value in node.items() if key not in ("$ref", "anyOf")}
+        siblings = {key: value for key, value in node.items() if key not in ("$ref", "anyOf")}
         if "$ref" in node:
             target = definitions[node["$ref"].rsplit("/", 1)[-1]]
         else:
@@ -62,11 +67,12 @@ def _resolved(node: Schema, definitions: dict[str, Schema]) -> Schema:
             if len(choices) != 1:
                 raise ValueError(f"no structural schema for a choice among {node['anyOf']}")
             target = choices[0]
-        node = {**target, **beside}
+        node = {**target, **siblings}
     return node
 
 
 def _mark_conditions(node: Schema) -> None:
+    """Declares a `conditions` list as a map keyed by `type`, as Kubernetes' API conventions require."""
     conditions = node.get("properties", {}).get("conditions")
     if conditions and conditions.get("type") == "array":
         conditions["x-kubernetes-list-type"] = "map"

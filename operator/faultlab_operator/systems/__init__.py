@@ -1,7 +1,7 @@
-"""The systems that the lab runs: each a folder here and a line in SYSTEMS.
+"""The systems that the lab runs. Each has a folder here, and a line in `SYSTEMS`.
 
-`contract.System` is all that the rest of the operator knows of a system: it uses the table and never
-imports a system's folder.
+`contract.System` is all that the rest of the operator knows about a system: other code uses the table, and
+never imports a system's folder.
 """
 
 from typing import Any, Final

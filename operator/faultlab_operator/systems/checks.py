@@ -1,6 +1,7 @@
 """How a check is declared, and what its function returns.
 
-Every check, a system's or the judge's, is one `Check`: its words, and in `by` the way in which it is decided.
+Every check, whether a system's or the judge's, is one `Check`. It holds the texts that readers see and, in
+`by`, the way in which the check is decided.
 """
 
 from collections.abc import Callable, Sequence
@@ -28,30 +29,33 @@ class Violation(NamedTuple):
     proof: Sequence[RunEvent] | Sequence[Operation]
     """The events (of an `Invariant`) or operations (of an `OfHistory`) that prove it."""
     damage: Damage | None = None
-    """Its size. Without one, the lesson can only say the check's `violated`."""
+    """The size of the violation. Without it, the summary can only repeat the check's `violated`."""
 
 
 class CheckOutcome(NamedTuple):
     """What the function of an `Invariant` or an `OfHistory` found."""
 
     checked: int
-    """The number of events or operations that could have violated the check. If none did, it is unknown."""
+    """How many events or operations could have violated the check.
+
+    If there are none, the result is unknown.
+    """
     violation: Violation | None = None
     figures: tuple[Figure, ...] = ()
-    """What it counted, also if it held."""
+    """What the check counted, even if it passed."""
     undecided: str = ""
     """Why the check is unknown although no violation was found: `the audit failed`."""
 
 
 Outcome = CheckOutcome
-"""Its name in the guides of earlier releases."""
+"""The name of `CheckOutcome` in the guides of earlier releases."""
 
 
 class Measurement(NamedTuple):
     """What the function of a `Measure` found."""
 
     number: float | None
-    """None if it cannot be stated."""
+    """The measured value; None if it could not be measured."""
     explanation: str
     """How the number came about, or why there is none."""
     damage: Damage | None = None
@@ -64,7 +68,7 @@ Returned = CheckOutcome | tuple[int, tuple[str, Sequence[Any]] | None]
 
 
 def outcome_of(returned: Returned) -> CheckOutcome:
-    """Gives a plain tuple the names and defaults of a `CheckOutcome`."""
+    """Converts a check function's plain tuple to a `CheckOutcome`. A `CheckOutcome` is returned as it is."""
     if isinstance(returned, CheckOutcome):
         return returned
     checked, violation = returned
@@ -72,20 +76,25 @@ def outcome_of(returned: Returned) -> CheckOutcome:
 
 
 class Invariant(NamedTuple):
-    """Decides a check by the members' events, in every run, for each part of the system by itself.
+    """Decides a check from the members' events. It runs in every run, once for each component of the system.
 
     A violation is proof, even in a run that is otherwise invalid.
     """
 
     run: Callable[[Sequence[RunEvent]], Returned]
-    """Pure."""
+    """The pure function that decides the check."""
     again: Callable[[Sequence[Event], Judge], CheckRecord] | None = None
-    """Answers the same question by the history that members wrote. Where the two answers differ, one of those
-    who gave them is wrong, and nothing is known. An `unknown` with operations allows for both answers: then
-    the members' events decide. The record's damage and figures count if `run` gives none."""
+    """A second function that decides the same question from the history that the members wrote.
+
+    If the two results differ, one of the sources is wrong, and the check is unknown. An `unknown` record with
+    operations is compatible with both results, so the members' events decide. The record's damage and figures
+    count if `run` returns none.
+    """
     idle: str = ""
-    """The message for a run that never exercised the invariant, which is normal. The check is then omitted
-    unless the scenario expects it. Empty: every run has something."""
+    """The message for a run that never exercised the invariant, if that is normal.
+
+    The check is then omitted unless the scenario expects it. Empty if every run exercises the invariant.
+    """
 
 
 class OfHistory(NamedTuple):
@@ -95,43 +104,45 @@ class OfHistory(NamedTuple):
     """
 
     run: Callable[[SystemRun], Returned]
-    """Pure."""
+    """The pure function that decides the check."""
 
 
 class Measure(NamedTuple):
     """Decides a check by a number, which a scenario bounds: `{check: NAME, atMost: "1.25"}`."""
 
     take: Callable[[SystemRun], Measurement | tuple[float | None, str]]
-    """Pure."""
+    """The pure function that measures the number."""
     of_load: bool = True
-    """Whether it needs a load."""
+    """Whether the measurement needs a load."""
     is_timed: bool = False
     """Whether the number depends on how fast the members run, so that a busy machine can spoil it."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Check(Generic[ByT]):
-    """A property that a run can show to hold or to be violated, with all the words that readers see of it."""
+    """A property that a run can confirm or violate, with all the texts that readers see about it."""
 
     name: str
-    """As in `{check: NAME}`."""
+    """The name by which a scenario expects the check: `{check: NAME}`."""
     question: str
-    """`Did deleted values stay deleted?`"""
+    """What the check asks: `Did deleted values stay deleted?`"""
     held: str
-    """A clause that can be joined to others by "and": `deleted values stayed deleted`."""
+    """A clause for a pass, which can be joined to others by "and": `deleted values stayed deleted`."""
     violated: str
-    """Likewise: `deleted values came back`."""
+    """A clause for a violation, in the same form as `held`: `deleted values came back`."""
     by: ByT
-    """For a system's check an `Invariant`, an `OfHistory` or a `Measure`."""
+    """How the check is decided. A system's check has an `Invariant`, an `OfHistory` or a `Measure`."""
     anomaly: str | None = None
-    """As in `{anomaly: NAME}`, by which a scenario expects a violation."""
+    """The name by which a scenario expects a violation: `{anomaly: NAME}`."""
     details: str = ""
     """Sentences for the reference, where the question leaves something open, such as the unit of a bound."""
     measures: str = ""
     """The quantity that is compared with the check's bound, such as `the number of voting members`."""
 
     def __post_init__(self) -> None:
-        if missing := [word for word in ("name", "question", "held", "violated") if not getattr(self, word)]:
+        if missing := [
+            field for field in ("name", "question", "held", "violated") if not getattr(self, field)
+        ]:
             raise ValueError(f"the check {self.name!r} needs words for: {', '.join(missing)}")
 
     @property
@@ -145,5 +156,5 @@ class Check(Generic[ByT]):
 
 
 def plain_phrases(name: str) -> tuple[str, str]:
-    """`held` and `violated` for a check of which only the name is known."""
+    """Returns the texts (`held`, `violated`) for a check of which only the name is known."""
     return f"{name} held", f"{name} was violated"

@@ -24,12 +24,12 @@ from faultlab_operator.systems.released import MembersMeasure as MembersMeasure
 from faultlab_operator.systems.system_run import SystemRun as SystemRun
 
 if TYPE_CHECKING:
-    # The tables of kinds rest on this module, and these rest on those tables.
+    # Only for types: these modules depend on the tables of kinds, which depend on this module.
     from faultlab_operator.core import Key
     from faultlab_operator.services import Services
 
 KEY_VALUE_PROTOCOLS = frozenset({"faultlab", "sharded", "hosted", "redis", "redis-cluster", "etcd"})
-"""The values of `Clients.speaks` for which the page can read and write a key."""
+"""The values of `Clients.speaks` for which the web UI can read and write a key."""
 OUTAGE_MS = 250
 """The shortest gap between successful writes that counts as an outage under an ordinary load."""
 
@@ -38,13 +38,13 @@ ByT = TypeVar("ByT")
 
 
 class SystemReconciler(Protocol):
-    """A `Reconciler` of one kind of system, and what it does besides."""
+    """The `Reconciler` of one kind of system, which may also have background work."""
 
     async def reconcile(self, key: "Key") -> float | None:
         """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
 
     async def run(self) -> None:
-        """Works in the background until cancelled; if it ends by itself, so does the operator."""
+        """Works in the background until cancelled. If it returns by itself, the operator exits."""
 
 
 Finding = tuple[str, list[RunEvent]]
@@ -54,18 +54,20 @@ Statuses = Mapping[str, Mapping[str, Any]]
 """The members' `/status` documents as on the wire, by name."""
 
 LieEvidence = Callable[[str, Collection[str], int, Statuses], str | None]
-"""Takes a liar, all liars, the number of members and their statuses. Describes the evidence against that
-liar, or returns None. Pure."""
+"""A pure function that describes the evidence against one liar, or returns None if there is none.
+
+Its arguments are that liar, all liars, the number of members, and their statuses.
+"""
 
 
 class Place(NamedTuple):
-    """A member's fixed role and part in its system."""
+    """A member's fixed role, and the component of its system that it belongs to."""
 
     role: str
     part: str | None = None
-    """One of `Topology.parts`; None for a member that is there for all of them."""
+    """The member's component, one of `Topology.parts`; None for a member that serves all components."""
     leads: bool = False
-    """Whether it is now the leader of its part, in a system that has one for each."""
+    """Whether the member currently leads its component, in a system with a leader for each."""
 
 
 class LoadProfile(NamedTuple):
@@ -73,10 +75,12 @@ class LoadProfile(NamedTuple):
 
     min_operations_per_fault: int = 500
     late_ms: float = 250.0
-    """The highest median latency of the healthy system. Above it the warm-up lowers a constant rate; from
-    twice as much the run is invalid."""
+    """The highest acceptable median latency of the healthy system.
+
+    Above it, the warm-up lowers a constant rate. At twice this value, the run is invalid.
+    """
     read_every_member: bool = False
-    """The final read asks every endpoint for every key, instead of one."""
+    """Whether the final read reads every key at every endpoint, instead of at one."""
     quiet_ms: int = 0
     """The pause before the final read, in which replicas converge. The phase has time for up to 15 s."""
     defers_writes: bool = False
@@ -97,11 +101,11 @@ class Tls(NamedTuple):
     """The Secret, in the system's namespace, with the CA's certificate."""
     key: str = "ca.crt"
     server_name: str | None = None
-    """The name that the servers' certificates must have; None for the host that is dialled."""
+    """The name that the servers' certificates must have; None for the host that the client connects to."""
 
 
 class Sentence(NamedTuple):
-    """A sentence of a run's story, with the moment by which it is sorted."""
+    """A sentence of a run's story, with the time by which it is sorted."""
 
     time_ns: int
     """The time on the history's clock."""
@@ -109,76 +113,93 @@ class Sentence(NamedTuple):
 
 
 class ReportSection(NamedTuple):
-    """The system-specific part of a run's report."""
+    """What a system adds to a run's report."""
 
     parts: tuple[PartRecord, ...] = ()
+    """A row for each component of the system, such as a lock or a shard."""
     story: tuple[str, ...] = ()
-    """Sentences for somebody who does not know the system. They have no time, and follow all that have."""
+    """Sentences for a reader who does not know the system. They have no time, and follow the timed ones."""
     heat_maps: tuple[HeatMap, ...] = ()
-    """How much of something there was where and when: for the report, and to compare with other runs."""
+    """Maps of a quantity by member and time, for the report and for comparisons with other runs."""
     tables: tuple[TableRecord, ...] = ()
-    """Numbers of the system's own, for terminal and report."""
+    """Tables of the system's own numbers, for the terminal and the report."""
     timed: tuple[Sentence, ...] = ()
-    """Merged by time with the sentences about faults and leaders."""
+    """Sentences that are merged by time with those about faults and leaders."""
     headline: tuple[str, ...] = ()
-    """The main result, in one or two sentences, which become the lesson's remarks. They say what the checks'
-    damage does not."""
+    """The main result in one or two sentences, which become the summary's remarks.
+
+    They say what the checks' damage does not.
+    """
     figures: tuple[Figure, ...] = ()
-    """The system's own figures for the lesson, the most telling first, besides those of its checks."""
+    """The system's figures for the summary, most important first, in addition to those of its checks."""
     failover: tuple[float | None, str] | None = None
     """The failover of a system with many leaders in ms (None if there was none), and how it was measured."""
     elections: tuple[RunEvent, ...] | None = None
-    """For such a system, the elections by which a change of leader is judged: that of the leader whom the
-    first fault hit, and all later ones."""
+    """The elections by which a change of leader is judged in a system with many leaders.
+
+    They are the election of the leader that the first fault hit, and all later ones.
+    """
 
 
 Account = ReportSection
-"""The name in earlier releases."""
+"""The name of `ReportSection` in earlier releases."""
 
 
 class Topology(NamedTuple):
     """A system's members, and what faults can do to them."""
 
     members: Callable[[Mapping[str, Any]], tuple[str, ...]]
-    """The names of the members, which are their pods', that a manifest asks for, in order. The manifest is
-    as on the wire: it may be part of a Scenario, or one that the resource's model refuses."""
+    """Returns the names of the members that a manifest asks for, in order. They are also the pods' names.
+
+    The manifest is raw JSON: it may be nested in a Scenario, or be one that the resource's model refuses.
+    """
     roles: tuple[str, ...] = ()
     """The roles that faults can target, besides leader and follower."""
     places: Callable[[Mapping[str, Any]], Mapping[str, Place]] = lambda _: {}
-    """Returns each member's role and part, in the order of `members`."""
+    """Returns each member's role and component, in the order of `members`."""
     parts: Callable[[Mapping[str, Any]], tuple[str, ...]] = lambda _: ()
-    """The things that a manifest asks for side by side, by the names that `Expectation.of` may have. Each is
-    checked separately against the invariants. In histories a part is the key."""
+    """Returns the names of the components that a manifest runs side by side, for `Expectation.of`.
+
+    Each component is checked separately against the invariants. In a history, its name is the operations'
+    key.
+    """
     voters: Callable[[Sequence[str], Mapping[str, Any]], Sequence[str]] = lambda members, _: members
     """Returns the voting members, given all members and the raw spec; none if the system needs no quorum."""
     decides_by_majority: bool = True
     """False if the voters only elect the leader, which may then acknowledge writes by itself."""
     smallest_group: Callable[[Mapping[str, Any]], int | None] = lambda _: None
-    """For a system of several groups that each need a majority: the smallest size, from the raw spec."""
+    """Returns the size of the smallest group from the raw spec, if several groups each need a majority."""
     selects: Callable[[Mapping[str, Any], Mapping[str, Any]], bool] | None = None
-    """Whether a manifest means a Pod, or the pods of a StatefulSet, that the lab did not make, both as on the
-    wire; such objects are watched as the lab's own are. None: all members are the lab's own."""
+    """Returns whether a raw manifest selects a Pod or StatefulSet that the lab did not create.
+
+    Selected objects are cached like the lab's own. None means that the lab creates all members.
+    """
     client_port: Callable[[Mapping[str, Any]], ClientPort | None] = lambda _: None
-    """Returns where clients connect to such pods, by which faults choose a container. None: they take a
-    pod's first container."""
+    """Returns the port at which clients reach selected pods, by which faults choose a container.
+
+    If it returns None, faults take a pod's first container.
+    """
     images: Callable[[Mapping[str, Any]], Collection[str]] = lambda _: ()
     """Returns the third-party images of a manifest's pods, which `faultlab run` pulls in advance."""
     programs: Callable[["Services", Mapping[str, Any]], Awaitable[set[str]]] | None = None
-    """Asks the servers that the members' hub does not poll for program and version: `redis 7.2.11`."""
+    """Fetches program and version (`redis 7.2.11`) from the servers that the members hub does not poll."""
     checksums: bool = False
     """Whether members detect any corruption of their stored data. Only then may a nemesis flip bits."""
     lies: Mapping[str, LieEvidence] = {}
     """The lies that a fault can make its members tell, each with its proof."""
     fences: Callable[[RunEvent], Collection[str]] = lambda _: ()
-    """Returns the members that the system itself asks to have ended by this event. Their restarts are no
-    surprise."""
+    """Returns the members that the system itself wants ended by this event, so that their restart is
+    expected.
+    """
     shard_events: Collection[str] = ()
-    """The types of the events whose term is that of one shard, and not the member's own."""
+    """The types of the events whose term belongs to one shard, and not to the member as a whole."""
     workloads: Callable[[Mapping[str, Any]], Mapping[str, Workload]] = lambda _: {}
-    """Returns the workload of each member that the lab did not make, in the order of `members`."""
+    """Returns the workload of each member that the lab did not create, in the order of `members`."""
     patience_s: Mapping[str, float] = {}
-    """By the reason of a false condition Accepted: how long it may last before a run stops waiting. With
-    other reasons a run waits until its timeout."""
+    """How many seconds a run waits while the condition Accepted is false, by the condition's reason.
+
+    With any other reason, a run waits until its timeout.
+    """
 
 
 class Clients(NamedTuple):
@@ -189,56 +210,65 @@ class Clients(NamedTuple):
     speaks: Callable[[Any], str] = lambda _: "faultlab"
     """Returns the client protocol of those endpoints; see `LoadConfig.speaks`."""
     histories: Callable[[Mapping[str, Any]], tuple[str, ...]] | None = None
-    """Returns the members that write their own history; their pods serve a load pod's API on LOCUST_PORT.
-    With such a system a scenario needs no load. None: no member does."""
+    """Returns the members that write their own history; None if no member does.
+
+    Their pods serve a load pod's API on LOCUST_PORT. A scenario with such a system needs no load.
+    """
     serves_clients: Callable[[str], bool] = lambda _: True
-    """Whether a member, by name, is among a load's endpoints. A side of a cut without one needs no load."""
+    """Returns whether the named member is a load's endpoint. A partition's side without one needs no load."""
     login: Callable[[Any], str | None] = lambda _: None
-    """The Secret with the keys `username` and `password` for loads that name none; None: nobody logs in."""
+    """Returns the Secret with `username` and `password` for loads that name none; None if there is no login.
+    """
     tls: Callable[[Any], Tls | None] = lambda _: None
     """Returns how loads verify the servers; None: they connect without TLS."""
     load_options: Callable[[Any], Mapping[str, str]] = lambda _: {}
-    """Returns what the load's dialect needs besides, such as a database's name; see `LoadConfig.options`."""
+    """Returns further options for the load's driver, such as a database's name; see `LoadConfig.options`."""
     sticky: Callable[[Mapping[str, Any]], Sequence[str]] = lambda _: ()
     """Returns the members of which a load reaches only one, unknown which, given the raw resource."""
     load_profile: Callable[[Mapping[str, Any]], LoadProfile] = lambda _: DEFAULT_PROFILE
     """Returns the load profile, given the raw spec."""
     dashboard: Callable[[str], str] | None = None
-    """Returns the name of the StatefulSet whose one pod serves Locust's page for the members in `histories`,
-    given the system's name. The system's reconciler has the LoadsHub follow that pod."""
+    """Returns the name of the StatefulSet that serves Locust's page for the members in `histories`.
+
+    Its argument is the system's name. The system's reconciler makes the LoadsHub follow that StatefulSet's
+    only pod.
+    """
 
 
 class Checks(NamedTuple):
-    """A system's own checks, and what the general ones need to know of it."""
+    """A system's own checks, and what the general checks need to know about the system."""
 
     declared: Sequence[Check[Any]] = ()
-    """Each is decided by an `Invariant`, an `OfHistory` or a `Measure`."""
+    """The system's checks. Each is decided by an `Invariant`, an `OfHistory` or a `Measure`."""
     part: Callable[[RunEvent], str | None] = lambda _: None
-    """Returns the part that an event concerns."""
+    """Returns the component that an event concerns."""
     weak_reads: Callable[[Mapping[str, Any]], str] = lambda spec: (
         "reads: stale" if spec.get("reads") == "stale" else ""
     )
-    """The setting by which reads may be stale, as a spec on the wire has it; empty where they must not."""
+    """Returns the setting in a raw spec that allows stale reads, or "" if reads must not be stale."""
     copies_may_lag: Callable[[Mapping[str, Any]], bool] = lambda _: False
-    """Whether, by this spec, a read may miss an acknowledged write even without `weak_reads`, as with weak
-    quorums. A stale read then is no sign of a loss."""
+    """Returns whether the spec lets a read miss an acknowledged write even without `weak_reads`.
+
+    Weak quorums do, for example. A stale read is then no sign of a lost write.
+    """
     dropped_on_arrival: Callable[[Sequence[Operation]], Sequence[Operation]] = lambda _: ()
-    """Finds the acknowledged writes that never took effect, as their replies show. Once reads prove a loss,
-    these count among the lost, also if later writes have taken their place. Pure."""
+    """Finds the acknowledged writes that never took effect, as their replies show. Pure.
+
+    Once reads prove a loss, these writes count as lost too, even if later writes have overwritten them.
+    """
 
     def decided_by(self, kind: type[ByT]) -> dict[str, Check[ByT]]:
-        """Returns the checks of one kind, by name."""
+        """Returns the checks that are decided by `kind`, such as `Invariant`, by name."""
         return {check.name: check for check in self.declared if isinstance(check.by, kind)}
 
 
 class Display(NamedTuple):
-    """What reports and the lab's page show of a system."""
+    """What reports and the web UI show of a system."""
 
     account: Callable[[SystemRun], ReportSection] = lambda _: ReportSection()
-    """Pure."""
+    """Builds the system's section of a run's report. Pure."""
     live_views: Callable[[str, int, Mapping[str, MemberView]], tuple[Holds | Spread, ...]] = lambda *_: ()
-    """Builds the system's extra views for the lab's page from its id there, the time and the members'
-    statuses. Pure."""
+    """Builds the system's extra views for the web UI from its id, the time and the members' views. Pure."""
     replay_view: Callable[[str, int, RunEvent], Holds | Spread | None] = lambda *_: None
     """Builds the same views for a past run, from a member's event."""
     leader_title: str = "leader"
@@ -246,14 +276,16 @@ class Display(NamedTuple):
     glossary: Sequence[tuple[str, str, str]] = ()
     """Terms that reports explain instead of those of replicated stores: name, regular expression, meaning."""
     drawing: Drawing | None = None
-    """The layout, titles, legend and picture of the system on the lab's page and in replays."""
+    """The layout, titles, legend and diagram of the system in the web UI and in replays."""
     clash: Callable[[HasFacts], Clash | None] = lambda _: None
     """Returns the two holders of one lock whose overlap a member's event begins or ends."""
     missing_marks: Callable[[Sequence[Mark], Iterable[Event], int], Iterable[Mark]] = lambda *_: ()
-    """Supplies the marks that a replay needs and that members did not report, given those that they did, the
-    history, and its time 0 in ms since 1970."""
+    """Returns the marks that a replay needs and that the members did not report.
+
+    Its arguments are the reported marks, the history, and the Unix time in ms of the history's time 0.
+    """
     proves: Mapping[str, str] = {}
-    """By type of event: a sentence on what such an event proves, for one that is a proof by itself."""
+    """A sentence on what each type of event proves, for the events that are a proof by themselves."""
 
 
 _GROUPS: Final[Mapping[str, Any]] = {
@@ -262,21 +294,25 @@ _GROUPS: Final[Mapping[str, Any]] = {
     "checks": Checks,
     "display": Display,
 }
-_GROUP_OF: Final = {field: name for name, group in _GROUPS.items() for field in group._fields}
+_GROUP_OF: Final[dict[str, str]] = {}
+"""The name of the group that has each field."""
+for _group_name, _group in _GROUPS.items():
+    _GROUP_OF.update(dict.fromkeys(_group._fields, _group_name))
 _RENAMED: Final = {"doors": "endpoints", "shows": "live_views", "showed": "replay_view"}
-"""The present names of fields that earlier releases called otherwise."""
+"""The current names of fields that had other names in earlier releases."""
 
 
 class System(Generic[ResourceT]):
-    """One kind of system: a folder beside this module, and a line in `SYSTEMS`.
+    """Everything that the operator knows about one kind of system.
 
-    A field of a group can also be given, replaced and read by its own name: `_replace(speaks=...)`.
+    Its fields are in four groups: `topology`, `clients`, `checks` and `display`. A field of a group can also
+    be given, replaced and read by its own name: `_replace(speaks=...)`.
     """
 
     resource: type[ResourceT]
-    """Its custom resource. The system serves once the condition Ready is true."""
+    """The model of the system's custom resource. The system serves once its condition Ready is true."""
     reconciler: Callable[["Services"], SystemReconciler]
-    """Made once, when the operator begins to serve. It tells the members' hub whom to follow."""
+    """Creates the reconciler, once, when the operator begins to serve. It registers members with the hub."""
     topology: Topology
     clients: Clients
     checks: Checks
@@ -319,7 +355,9 @@ class System(Generic[ResourceT]):
             name = _RENAMED.get(given, given)
             if name in KINDS_BY_KEYWORD:
                 kept = [
-                    each for each in self.checks.declared if not isinstance(each.by, KINDS_BY_KEYWORD[name])
+                    check
+                    for check in self.checks.declared
+                    if not isinstance(check.by, KINDS_BY_KEYWORD[name])
                 ]
                 self.checks = self.checks._replace(declared=(*kept, *as_checks(value)))
             elif name in _GROUP_OF:

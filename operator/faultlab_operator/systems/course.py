@@ -9,6 +9,7 @@ import importlib.util
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from faultlab.contract.lesson import Figure
 from faultlab.contract.run import FaultRecord, RunEvent, VerdictDocument
 from faultlab.course.facts.stores import side_facts
 from faultlab.course.mechanism import Panel
@@ -17,7 +18,7 @@ from faultlab.history.operations import Operation
 from faultlab_operator.systems.contract import System
 
 CLIENTS = "clients"
-"""The name of the load in a step's picture."""
+"""The name of the load in a step's diagram."""
 HEAL_NS = 500_000_000
 """A heal is recorded once every agent has confirmed it, so links work again up to this much earlier."""
 
@@ -27,7 +28,7 @@ class Injected(NamedTuple):
 
     record: FaultRecord
     start_ns: int
-    """From when it acted on all of its targets."""
+    """The time from which the fault acted on all of its targets."""
     end_ns: int
 
 
@@ -35,63 +36,81 @@ class FinishedRun(NamedTuple):
     """A run that has a verdict, as far as it concerns the system under load."""
 
     spec: Mapping[str, Any]
-    """The system's, as it ran."""
+    """The system's spec, as it ran."""
     members: tuple[str, ...]
     operations: Sequence[Operation]
-    """Ordered by their start."""
+    """The clients' operations, ordered by their start."""
     events: Sequence[RunEvent]
-    """Those of the members."""
+    """The members' events."""
     fault: tuple[int, int] | None
-    """From the beginning of the first fault to the last heal."""
+    """The interval from the start of the first fault to the last heal; None if there was no fault."""
     verdict: VerdictDocument
     faults: Sequence[Injected] = ()
 
     def figure(self, name: str) -> float | None:
-        """The value of one of the verdict's figures, such as `writesLost`."""
-        stated = [figure for check in self.verdict.checks for figure in check.figures]
-        stated += self.verdict.lesson.figures if self.verdict.lesson else ()
-        return next((figure.value for figure in stated if figure.name == name), None)
+        """Returns the value of one of the verdict's figures, such as `writesLost`; None if it has no such
+        figure.
+        """
+        figures: list[Figure] = []
+        for check in self.verdict.checks:
+            figures += check.figures
+        figures += self.verdict.lesson.figures if self.verdict.lesson else ()
+        return next((figure.value for figure in figures if figure.name == name), None)
 
     def violated(self, check: str) -> bool | None:
-        """Whether a check found damage, expected or not. None if it was not made, or could not decide."""
-        records = [each for each in self.verdict.checks if each.check == check and each.result != "unknown"]
+        """Returns whether a check found damage, expected or not; None if it gave no result."""
+        records = [
+            record for record in self.verdict.checks if record.check == check and record.result != "unknown"
+        ]
         return any(record.damage is not None for record in records) if records else None
 
 
 class Moment(NamedTuple):
-    """Something that deserves a step. Members have their full names, which the step shortens."""
+    """Something in a run that becomes a step of a lesson. It names members by their full names."""
 
     at_ns: int
     text: str
-    """One sentence that describes, and does not explain."""
+    """One sentence that says what happens, without explaining it."""
     messages: tuple[Message, ...] = ()
 
 
 class Teaching(NamedTuple):
-    """All pure."""
+    """The hooks by which a kind of system adds facts, steps and panels to a lesson.
+
+    All are pure functions.
+    """
 
     facts: Callable[[FinishedRun], Mapping[str, Value]] = lambda _: {}
-    """Declared in `faultlab.course.facts`. They replace those of the same name that any history has."""
+    """Returns facts that are declared in `faultlab.course.facts`.
+
+    They replace general facts of the same name.
+    """
     moments: Callable[[FinishedRun], Iterable[Moment]] = lambda _: ()
-    """At most twelve, besides the faults, the members' news and the replies to clients."""
+    """Returns up to twelve cues, in addition to those for faults, members' events and replies to clients."""
     caption: Callable[[FinishedRun, str, int], str] = lambda *_: ""
-    """What matters of a member's state at a time, in at most 16 characters."""
+    """Returns the essence of a member's state at a time, in at most 16 characters."""
     state: Callable[[FinishedRun, int], Iterable[Panel]] = lambda *_: ()
-    """The state that explains the outcome, as it was at a time. Members have their full names."""
+    """Returns panels with the state that explains the outcome, as it was at a time.
+
+    Members have full names.
+    """
     hidden: Callable[[FinishedRun], Collection[str]] = lambda _: ()
-    """The members that the picture leaves out."""
+    """Returns the members that the diagram leaves out."""
     names: Callable[[FinishedRun], Mapping[str, str]] = lambda _: {}
-    """What a student calls a member, if not by its own name without the system's."""
+    """Returns the names that a student sees for members.
+
+    The default is the name without the system's prefix.
+    """
     roles: Mapping[str, str] = {}
-    """The same for roles."""
+    """The names that a student sees for roles, where they differ."""
     term: str = "term"
-    """The protocol's own word for it."""
+    """The protocol's own word for a term, such as `view` or `ballot`."""
     retold: Collection[str] = ()
-    """The types of events that get no step of their own, because `moments` has better ones."""
+    """The types of events that get no step of their own, because `cues` has better ones."""
 
 
 def teaching_of(system: System[Any]) -> Teaching:
-    """That of the system's folder; one that adds nothing if it has none."""
+    """Imports the `TEACHING` of the system's folder. Returns one that adds nothing if the folder has none."""
     name = f"{system.resource.__module__.rpartition('.')[0]}.course"
     if importlib.util.find_spec(name) is None:
         return Teaching()

@@ -1,4 +1,4 @@
-"""Parts of a time line that covers a whole run. Pure."""
+"""Building blocks of a lesson's timeline that covers a whole run. Pure."""
 
 import math
 from collections.abc import Iterable
@@ -10,16 +10,16 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.course import FinishedRun
 
 _SHORTEST_GAP_NS: Final = NS_PER_S // 2
-"""Requests that end closer together are drawn as one stretch."""
+"""Requests that end closer together than this are drawn as one span."""
 
 
 def ended_ns(request: Operation) -> int:
-    """When its reply came, or else when it was sent."""
+    """Returns when the request's reply came, or when it was sent if it got none."""
     return request.completed or request.start
 
 
 def end_of(run: FinishedRun) -> int:
-    """When the last request ended, and so the outcome was known."""
+    """Returns when the run's last request ended, and so the outcome was known."""
     return max(map(ended_ns, run.operations), default=0)
 
 
@@ -28,14 +28,14 @@ def span(from_ns: int, until_ns: int) -> Span:
 
 
 def spans_of(requests: Iterable[Operation]) -> tuple[Span, ...]:
-    """The stretches of time in which these requests ended."""
-    stretches: list[list[int]] = []
+    """Returns the spans of time in which these requests ended."""
+    intervals: list[list[int]] = []
     for at_ns in sorted(map(ended_ns, requests)):
-        if stretches and at_ns - stretches[-1][1] < _SHORTEST_GAP_NS:
-            stretches[-1][1] = at_ns
+        if intervals and at_ns - intervals[-1][1] < _SHORTEST_GAP_NS:
+            intervals[-1][1] = at_ns
         else:
-            stretches.append([at_ns, at_ns])
-    return tuple(span(from_ns, until_ns) for from_ns, until_ns in stretches)
+            intervals.append([at_ns, at_ns])
+    return tuple(span(from_ns, until_ns) for from_ns, until_ns in intervals)
 
 
 def timeline(title: str, run: FinishedRun, at_ns: int, lanes: Iterable[Lane]) -> Timeline:

@@ -10,7 +10,10 @@ MOST_ONSETS: Final = 10_000
 
 
 def onsets(times_ns: Iterable[int | None]) -> tuple[int, ...]:
-    """Sorts the known times for `Damage.onsets_ns`. Of very many, an even sample blames the same faults."""
+    """Returns the known times, sorted, for `Damage.onsets_ns`.
+
+    More than `MAX_ONSETS` are sampled evenly, which blames the same faults.
+    """
     known = sorted(time for time in times_ns if time is not None)
     return tuple(known[:: max(1, ceil(len(known) / MOST_ONSETS))])
 
@@ -18,6 +21,9 @@ def onsets(times_ns: Iterable[int | None]) -> tuple[int, ...]:
 def counted_damage(
     count: int, one: str, more: str, times_ns: Iterable[int | None] = (), *, at_least: bool = False
 ) -> Damage:
-    """`one` and `more` follow the number: `read was stale`, `reads were stale`."""
+    """Returns the damage for `count` occurrences at these times.
+
+    `one` and `more` are the singular and plural text after the number: `read was stale`, `reads were stale`.
+    """
     clause = f"{count:,} {one if count == 1 else more}"
     return Damage(count, "count", f"at least {clause}" if at_least else clause, onsets(times_ns))

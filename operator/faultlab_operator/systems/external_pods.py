@@ -14,19 +14,20 @@ EXTERNAL_SYSTEM_KIND: Final = next(
 
 
 def is_kept(obj: Object, cache: Cache) -> bool:
-    """Whether the cache is to hold the object: what is the lab's own, and members of its systems."""
+    """Returns whether the cache keeps the object: it is the lab's own, or a system selects it."""
     return is_ours(obj["kind"], obj["metadata"].get("labels")) or bool(systems_of(obj, cache))
 
 
 def systems_of(obj: Object, cache: Cache) -> set[Key]:
-    """The systems whose manifests mean this pod, or this StatefulSet's, though the lab did not make it."""
+    """Returns the keys of the systems that select this Pod or StatefulSet, which the lab did not create."""
     if obj["kind"] not in ("Pod", "StatefulSet"):
         return set()
     namespace = obj["metadata"].get("namespace", "")
-    return {
-        Key(kind, namespace, manifest["metadata"]["name"])
-        for kind, system in SYSTEMS.items()
-        if system.topology.selects is not None
-        for manifest in cache.list(kind, namespace)
-        if system.topology.selects(manifest, obj)
-    }
+    keys: set[Key] = set()
+    for kind, system in SYSTEMS.items():
+        if system.topology.selects is None:
+            continue
+        for manifest in cache.list(kind, namespace):
+            if system.topology.selects(manifest, obj):
+                keys.add(Key(kind, namespace, manifest["metadata"]["name"]))
+    return keys

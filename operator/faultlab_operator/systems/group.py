@@ -29,7 +29,7 @@ def group_system(resource: type[GroupT], plan: Callable[[Any], Plan], *, endpoin
     roles = tuple(plan(default).roles)
     targetable = roles if len(roles) > 1 else ()
 
-    def plan_of(spec: Mapping[str, Any] | None) -> Plan:
+    def plan_from_raw_spec(spec: Mapping[str, Any] | None) -> Plan:
         try:
             return plan(default.model_validate(spec or {}))
         except ValidationError:  # Admission reports it.
@@ -42,27 +42,31 @@ def group_system(resource: type[GroupT], plan: Callable[[Any], Plan], *, endpoin
         return GroupReconciler(services, resource, lambda group: plan(group.spec))
 
     def members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
-        return group_members(manifest["metadata"]["name"], plan_of(manifest.get("spec")).roles)
+        return group_members(manifest["metadata"]["name"], plan_from_raw_spec(manifest.get("spec")).roles)
 
-    def places(manifest: Mapping[str, Any]) -> dict[str, Place]:
-        found = roles_by_member(manifest["metadata"]["name"], plan_of(manifest.get("spec")).roles)
-        return {name: Place(role) for name, role in found.items() if targetable}
+    def placements(manifest: Mapping[str, Any]) -> dict[str, Place]:
+        member_roles = roles_by_member(
+            manifest["metadata"]["name"], plan_from_raw_spec(manifest.get("spec")).roles
+        )
+        return {name: Place(role) for name, role in member_roles.items() if targetable}
 
     def addresses(group: GroupT) -> tuple[PeerAddress, ...]:
-        return tuple(each for each in group_addresses(group, plan(group.spec)) if each.role == endpoints)
+        return tuple(
+            member for member in group_addresses(group, plan(group.spec)) if member.role == endpoints
+        )
 
     def voters(names: Sequence[str], spec: Mapping[str, Any]) -> list[str]:
-        role = plan_of(spec).needs
+        role = plan_from_raw_spec(spec).needs
         return [name for name in names if role and name.rpartition("-")[0].endswith(f"-{role}")]
 
     def images(manifest: Mapping[str, Any]) -> set[str]:
-        layout = plan_of(manifest.get("spec"))
+        layout = plan_from_raw_spec(manifest.get("spec"))
         return {server.image for role in layout.roles if (server := layout.role(role).server)}
 
     return System(
         resource,
         reconciler,
-        topology=Topology(members, roles=targetable, places=places, voters=voters, images=images),
+        topology=Topology(members, roles=targetable, places=placements, voters=voters, images=images),
         clients=Clients(
             addresses,
             speaks=lambda _: "hosted",

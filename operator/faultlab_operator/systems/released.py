@@ -47,7 +47,7 @@ class MembersMeasure(NamedTuple):
 
 
 def as_checks(by_name: Mapping[str, MembersCheck | HistoryCheck | MembersMeasure]) -> list[Check[Any]]:
-    """They have no phrases, so a lesson calls them by their names."""
+    """Converts old declarations to `Check`s. They have no phrases, so a summary calls them by their names."""
     checks: list[Check[Any]] = []
     for name, old in by_name.items():
         by: Invariant | OfHistory | Measure

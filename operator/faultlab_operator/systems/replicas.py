@@ -1,4 +1,4 @@
-"""What the accounts of stores without a single leader share: who served in a partition, and siblings."""
+"""Report sentences shared by the stores without a single leader: who served in a partition, and siblings."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -12,33 +12,42 @@ from faultlab_operator.systems.contract import SystemRun
 
 
 def is_about(run: SystemRun, check: str, anomaly: str) -> bool:
-    """Whether the scenario expects this check to hold, or to be violated."""
-    return any(each.get("check") == check or each.get("anomaly") == anomaly for each in run.expect)
+    """Returns whether the scenario expects this check to pass, or its anomaly to occur."""
+    return any(
+        expectation.get("check") == check or expectation.get("anomaly") == anomaly
+        for expectation in run.expect
+    )
 
 
 def partition_remark(run: SystemRun) -> Iterator[str]:
-    """Says whether both sides took writes in the first partition that left exactly two sides with clients."""
+    """Yields a sentence on whether both sides took writes, in the first partition with two sides that had
+    clients.
+    """
     for (start_ns, end_ns), fault in zip(run.faults, run.fault_records, strict=False):
         if not fault.cut_edges:
             continue
-        asked: Counter[str] = Counter()
-        written: Counter[str] = Counter()
+        requests_by_member: Counter[str] = Counter()
+        writes_by_member: Counter[str] = Counter()
         served, complete_ns = 0, start_ns + _ns_until_complete(fault)
         for op in run.operations:
             if op.last_member is None or not start_ns <= op.start < end_ns:
                 continue
-            asked[op.last_member] += 1
+            requests_by_member[op.last_member] += 1
             served += op.outcome == "ok"
             # Before the cut was complete, and after the heal, a side may have had the other's help.
             is_alone = op.start >= complete_ns and (op.completed or 0) < end_ns
             if op.is_write and op.outcome == "ok" and is_alone:
-                written[op.last_member] += 1
-        sides = _sides(asked, fault.cut_edges)
+                writes_by_member[op.last_member] += 1
+        sides = _sides(requests_by_member, fault.cut_edges)
         if len(sides) != 2:
             continue
-        fewer, more = sorted(sum(written[member] for member in side) for side in sides)
-        share = "all" if served == asked.total() else f"{served:,} of"
-        operations = f"{share} {asked.total():,} operations were served"
+        writes_by_side: list[int] = []
+        for side in sides:
+            side_writes = sum(writes_by_member[member] for member in side)
+            writes_by_side.append(side_writes)
+        fewer, more = sorted(writes_by_side)
+        share = "all" if served == requests_by_member.total() else f"{served:,} of"
+        operations = f"{share} {requests_by_member.total():,} operations were served"
         if fewer:
             yield f"Both sides of the partition took writes, {fewer:,} and {more:,}, and {operations}."
         elif more:
@@ -47,7 +56,7 @@ def partition_remark(run: SystemRun) -> Iterator[str]:
 
 
 def _ns_until_complete(fault: FaultRecord) -> int:
-    """From its onset until every agent had confirmed it."""
+    """Returns the time from a fault's onset until every agent had confirmed it."""
     return wall_ns(fault.injected_at) - wall_ns(fault.onset) if fault.injected_at and fault.onset else 0
 
 
@@ -67,7 +76,7 @@ def _sides(members: Iterable[str], edges: Iterable[CutEdge]) -> list[set[str]]:
 
 
 class Siblings(NamedTuple):
-    """The reads that returned concurrent values."""
+    """Counts of the reads that returned concurrent values."""
 
     reads: int
     most: int
@@ -88,9 +97,12 @@ class Siblings(NamedTuple):
 
 
 def siblings(run: SystemRun) -> Siblings:
-    """Only the reads of a load with `update` return all siblings, as a list."""
-    reads = most = 0
+    """Counts the reads that returned several values.
+
+    Only a load with `update` reads all siblings, as a list.
+    """
+    reads = max_values = 0
     for op in run.operations:
         if op.f == "read" and isinstance(op.result, list) and len(op.result) > 1:
-            reads, most = reads + 1, max(most, len(op.result))
-    return Siblings(reads, most)
+            reads, max_values = reads + 1, max(max_values, len(op.result))
+    return Siblings(reads, max_values)

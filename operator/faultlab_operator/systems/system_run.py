@@ -1,4 +1,4 @@
-"""What a system's checks and its account are given of a run."""
+"""The data of a run that a system's checks and its report section get."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, NamedTuple
@@ -8,12 +8,12 @@ from faultlab.history.operations import Operation
 
 
 class SystemRun(NamedTuple):
-    """The part of a run's record that concerns one system."""
+    """Everything in a run's record that concerns one system."""
 
     settings: Mapping[str, Any]
     """The system's spec as it ran."""
     parts: tuple[str, ...]
-    """The names of the system's parts; see `Topology.parts`."""
+    """The names of the system's components; see `Topology.parts`."""
     expect: Sequence[Mapping[str, str]]
     """The expectations from the scenario's spec."""
     faults: Sequence[tuple[int, int]]

@@ -1,4 +1,4 @@
-"""Checks agreement, and tells who was told what and who decided what. Pure."""
+"""Checks agreement, and reports which values each member accepted and decided. Pure."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple, TypeAlias, TypeVar
@@ -33,10 +33,10 @@ class _Camp(NamedTuple):
 
 
 def _by_member(events: Sequence[RunEvent], kind: type[_Facts]) -> dict[str, list[tuple[RunEvent, _Facts]]]:
-    found: dict[str, list[tuple[RunEvent, _Facts]]] = {}
+    grouped: dict[str, list[tuple[RunEvent, _Facts]]] = {}
     for event, facts in with_facts(events, kind):
-        found.setdefault(str(event.subject), []).append((event, facts))
-    return dict(sorted(found.items()))
+        grouped.setdefault(str(event.subject), []).append((event, facts))
+    return dict(sorted(grouped.items()))
 
 
 def _liars(events: Sequence[RunEvent]) -> list[str]:
@@ -55,55 +55,62 @@ def _camps(events: Sequence[RunEvent]) -> list[_Camp]:
 
 
 def honest_members_agree(events: Sequence[RunEvent]) -> CheckOutcome:
-    """Two `Decided` with different values, from members that never lied."""
-    camps = _camps(events)
-    decided = [event for camp in camps for event, _ in camp.decisions]
-    figures = (Figure("valuesDecided", "Values that honest members decided", len(camps)),)
-    if len(camps) < 2:
+    """Reports a violation if members that never lied decided different values."""
+    factions = _camps(events)
+    decided: list[RunEvent] = []
+    first_times_ns: list[int] = []
+    for faction in factions:
+        decided += [event for event, _ in faction.decisions]
+        first_times_ns.append(min(event.time_ns or 0 for event, _ in faction.decisions))
+    figures = (Figure("valuesDecided", "Values that honest members decided", len(factions)),)
+    if len(factions) < 2:
         return CheckOutcome(len(decided), figures=figures)
     members = len({event.subject for event in decided})
-    clause = f"{counted(members, 'honest member')} decided {len(camps)} different values"
+    clause = f"{counted(members, 'honest member')} decided {len(factions)} different values"
     # The first value to be decided is no damage yet; each further one is.
-    firsts_ns = sorted(min(event.time_ns or 0 for event, _ in camp.decisions) for camp in camps)
-    who = "; ".join(f"{camp.who} decided {camp.value}" for camp in camps)
+    firsts_ns = sorted(first_times_ns)
+    disagreement = "; ".join(f"{faction.who} decided {faction.value}" for faction in factions)
     violation = Violation(
-        f"honest members disagree: {who}",
-        [camp.decisions[0][0] for camp in camps],
-        Damage(len(camps), "count", clause, tuple(firsts_ns[1:])),
+        f"honest members disagree: {disagreement}",
+        [faction.decisions[0][0] for faction in factions],
+        Damage(len(factions), "count", clause, tuple(firsts_ns[1:])),
     )
     return CheckOutcome(len(decided), violation, figures)
 
 
 def account(run: SystemRun) -> ReportSection:
-    """The sentences say what happened and why, and the tables have the values and the signed messages."""
-    camps, liars = _camps(run.events), _liars(run.events)
-    if not camps:
+    """Returns the report's section: what happened and why, with tables of the values and signed messages."""
+    factions, liars = _camps(run.events), _liars(run.events)
+    if not factions:
         waited = run.settings.get("waitForLie") and not liars
         why = ": with waitForLie the group takes proposals only once a member lies" if waited else ""
         nothing = (f"No honest member decided a value{why}.",)
         return ReportSection(story=nothing, headline=nothing, figures=_figures(run, liars))
-    course = list(_course(run.events))
-    if len(camps) == 1:
+    happenings = list(_course(run.events))
+    if len(factions) == 1:
         although = f", although {names(liars)} lied" if liars else ""
-        result = f"The honest members agreed{although}: {camps[0].who} decided the same value."
-        reasons = list(_why_they_agreed(run.events, camps[0], liars))
+        result = f"The honest members agreed{although}: {factions[0].who} decided the same value."
+        reasons = list(_why_they_agreed(run.events, factions[0], liars))
     else:
-        result = f"The group forked: {camps[0].who} decided one value, and {camps[1].who} another."
-        reasons = list(_why_it_forked(run.settings, camps, liars))
+        result = f"The group forked: {factions[0].who} decided one value, and {factions[1].who} another."
+        reasons = list(_why_it_forked(run.settings, factions, liars))
     tables = (_decisions(run.events), _evidence(run.events), _sizes(run.settings, len(liars)))
     waits = Sentence(0, "Until a member lied, the group refused all proposals on purpose (waitForLie).")
     return ReportSection(
-        story=(result, *course, *reasons),
+        story=(result, *happenings, *reasons),
         # The last explanation is the deepest.
-        headline=(result, *[*course, *reasons][-1:]),
-        tables=tuple(each for each in tables if each.rows),
+        headline=(result, *[*happenings, *reasons][-1:]),
+        tables=tuple(table for table in tables if table.rows),
         timed=(waits,) if run.settings.get("waitForLie") else (),
         figures=_figures(run, liars),
     )
 
 
 def _tolerated(settings: Mapping[str, int]) -> int:
-    """Two quorums must share an honest member, so small quorums tolerate fewer liars than the size allows."""
+    """Returns how many liars the group tolerates with its quorum.
+
+    Two quorums must share an honest member, so small quorums tolerate fewer liars than the size allows.
+    """
     members = _size(settings)
     shared = 2 * int(settings.get("quorum") or safe_quorum(members)) - members
     return max(0, min(tolerated(members), shared - 1))
@@ -121,19 +128,19 @@ def _figures(run: SystemRun, liars: Sequence[str]) -> tuple[Figure, ...]:
 
 
 def _course(events: Sequence[RunEvent]) -> Iterator[str]:
+    """Yields a sentence if the primary equivocated, and one if the view changed."""
     accepted = {(event.term, acceptance.value) for event, acceptance in with_facts(events, Acceptance)}
     if len(accepted) > len({view for view, _ in accepted}):
         yield "The primary, the member that proposes, sent different values to different members."
-    if any(each.type == "ViewChanged" for each in events):
+    if any(event.type == "ViewChanged" for event in events):
         yield "Members waited in vain for a decision, and asked for the next primary (a view change)."
 
 
 def _why_they_agreed(events: Sequence[RunEvent], camp: _Camp, liars: Sequence[str]) -> Iterator[str]:
-    misled = [
-        member
-        for member, own in _by_member(events, Acceptance).items()
-        if member not in liars and any(acceptance.value != camp.value for _, acceptance in own)
-    ]
+    misled: list[str] = []
+    for member, acceptances in _by_member(events, Acceptance).items():
+        if member not in liars and any(acceptance.value != camp.value for _, acceptance in acceptances):
+            misled.append(member)
     if misled:
         yield f"{names(misled)} had accepted another value, but no quorum committed that one."
 
@@ -158,10 +165,14 @@ def _decisions(events: Sequence[RunEvent]) -> TableRecord:
     liars, accepted, decided = _liars(events), _by_member(events, Acceptance), _by_member(events, Decision)
     rows = []
     for member in sorted({*liars, *accepted, *decided}):
-        values = [f"{each.value} in view {event.term}" for event, each in accepted.get(member, ())]
+        values = [
+            f"{acceptance.value} in view {event.term}" for event, acceptance in accepted.get(member, ())
+        ]
         decisions = [decision for _, decision in decided.get(member, ())]
         # Only the members' indexes, because whole names would not fit.
-        votes = [signer.rpartition("-")[2] for decision in decisions for signer in decision.signers]
+        votes: list[str] = []
+        for decision in decisions:
+            votes += [signer.rpartition("-")[2] for signer in decision.signers]
         rows.append(
             (
                 f"{member} (liar)" if member in liars else member,

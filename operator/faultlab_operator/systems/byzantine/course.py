@@ -15,12 +15,13 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
 
 
 def _moments(run: FinishedRun) -> Iterator[Moment]:
-    """Every decision: a fork may show only in the last."""
+    """Yields a cue for every decision, because a fork may show only in the last one."""
     for event, decision in with_facts(run.events, Decision):
         yield Moment(event.time_ns or 0, f"{event.subject} decides {decision.value}.")
 
 
 def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
+    """Returns the value that the member has decided by this time, or ""."""
     for event, decision in with_facts(run.events, Decision):
         if event.subject == member and (event.time_ns or 0) <= at_ns:
             return decision.value

@@ -1,4 +1,4 @@
-"""How the lab's page draws a Byzantine group; the picture is `web/src/systems/byzantine.ts`."""
+"""How the web UI draws a Byzantine group. The diagram is in `web/src/systems/byzantine.ts`."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""Proves each lie from the statuses of the members that do not tell it. Pure."""
+"""Proves that a member lies, from the statuses of the honest members. Pure."""
 
 from collections.abc import Collection, Mapping
 from functools import partial
@@ -10,14 +10,18 @@ from faultlab_operator.systems.contract import LieEvidence, Statuses
 
 
 def _shown_by_others(field: str, liars: Collection[str], statuses: Statuses) -> dict[str, Any]:
-    shown = {name: status.get("shows", {}).get(field) for name, status in statuses.items()}
-    return {name: value for name, value in shown.items() if value and name not in liars}
+    """Returns the value of one status field by member, for the honest members that report it."""
+    values = {name: status.get("shows", {}).get(field) for name, status in statuses.items()}
+    return {name: value for name, value in values.items() if value and name not in liars}
 
 
 def _signed_twice(
     lie: str, what: str, liar: str, liars: Collection[str], _members: int, statuses: Statuses
 ) -> str | None:
-    """Only members can verify signatures, so one that does not lie must hold both messages."""
+    """Returns a sentence if an honest member holds two conflicting messages that the liar signed, else None.
+
+    Only members can verify signatures, so the operator relies on such a witness.
+    """
     for witness, evidence in _shown_by_others("evidence", liars, statuses).items():
         if lie in evidence.get(liar, {}):
             return f"{witness} holds two messages that {liar} signed, {what}"
@@ -25,18 +29,20 @@ def _signed_twice(
 
 
 def _outvoted(liar: str, liars: Collection[str], members: int, statuses: Statuses) -> str | None:
-    own = statuses.get(liar, {}).get("shows", {}).get("answer")
+    """Returns a sentence if enough honest members gave clients a different value than the liar, else None."""
+    liar_answer = statuses.get(liar, {}).get("shows", {}).get("answer")
     answers = _shown_by_others("answer", liars, statuses)
     for answer in answers.values():
-        agreeing = [name for name, each in answers.items() if each == answer]
-        if own and own != answer and len(agreeing) > tolerated(members):
+        agreeing = [name for name, other_answer in answers.items() if other_answer == answer]
+        if liar_answer and liar_answer != answer and len(agreeing) > tolerated(members):
             return f"{names(agreeing)} gave clients the same value, and {liar} gave another"
     return None
 
 
 def _suspected(liar: str, liars: Collection[str], members: int, statuses: Statuses) -> str | None:
+    """Returns a sentence if enough honest members suspect the liar of being silent, else None."""
     suspecting = [
-        name for name, some in _shown_by_others("suspects", liars, statuses).items() if liar in some
+        name for name, suspects in _shown_by_others("suspects", liars, statuses).items() if liar in suspects
     ]
     if len(suspecting) < min(tolerated(members) + 1, members - len(liars)):
         return None

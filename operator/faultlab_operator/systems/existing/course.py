@@ -14,30 +14,36 @@ from faultlab_operator.systems.course import CLIENTS, FinishedRun, Moment, Teach
 
 
 class _Consumer(NamedTuple):
-    """One client, up to the last time that the broker had nothing more for it."""
+    """One client's reads, up to the last time that it found the queue empty."""
 
     first: Operation
+    """The client's first dequeue."""
     caught_up: Operation
+    """The client's last dequeue that found nothing."""
     expected: set[int]
-    """The orders that had been accepted by then. Later ones may still have been on their way."""
+    """The orders that had been accepted before `caught_up`. Later ones may still have been on their way."""
     missed: set[int]
+    """The expected orders that it never got."""
 
 
 def _orders(run: FinishedRun) -> list[Operation]:
-    return [each for each in run.operations if each.f == "enqueue" and each.outcome == "ok"]
+    return [
+        operation for operation in run.operations if operation.f == "enqueue" and operation.outcome == "ok"
+    ]
 
 
 def _consumers(run: FinishedRun) -> list[_Consumer]:
-    """Returns those that have caught up, in the order in which they started."""
+    """Returns the consumers that have caught up, in the order in which they started."""
     dequeues: defaultdict[int | str, list[Operation]] = defaultdict(list)
     for operation in run.operations:
         if operation.f == "dequeue" and operation.outcome == "ok":
             dequeues[operation.process].append(operation)
-    consumers = []
-    for own in dequeues.values():
-        if empty := [each for each in own if each.result is None]:
+    consumers: list[_Consumer] = []
+    for client_dequeues in dequeues.values():
+        if empty := [dequeue for dequeue in client_dequeues if dequeue.result is None]:
             expected = {order.value for order in _orders(run) if (order.end or 0) < empty[-1].start}
-            consumers.append(_Consumer(own[0], empty[-1], expected, expected - {each.result for each in own}))
+            received = {dequeue.result for dequeue in client_dequeues}
+            consumers.append(_Consumer(client_dequeues[0], empty[-1], expected, expected - received))
     return consumers
 
 
@@ -45,7 +51,7 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
     consumers = _consumers(run)
     if not consumers:
         return {}
-    missed = {order for consumer in consumers for order in consumer.missed}
+    missed = set[int]().union(*(consumer.missed for consumer in consumers))
     return {"orders_accepted": len(_orders(run)), "orders_misread": len(missed)}
 
 

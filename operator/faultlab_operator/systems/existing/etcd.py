@@ -60,17 +60,21 @@ class Etcd:
         await self._ask(name, address, "kv/range", {"key": _ASKED_FOR, "serializable": True})
 
     async def _ask(self, name: str, address: str, what: str, body: dict[str, Any]) -> dict[str, Any]:
-        status, answer = await self._post(address, what, body)
-        if self._login is not None and _error_message(answer, "user name is empty", "invalid auth token"):
-            status, answer = await self._post(address, "auth/authenticate", self._login._asdict())
+        """Calls a gateway endpoint and returns its response, logging in first if the server demands it.
+
+        Raises Unsuitable for any status but 200.
+        """
+        status, reply = await self._post(address, what, body)
+        if self._login is not None and _error_message(reply, "user name is empty", "invalid auth token"):
+            status, reply = await self._post(address, "auth/authenticate", self._login._asdict())
             if status == 200:
-                self._token = str(answer.get("token"))
-                status, answer = await self._post(address, what, body)
+                self._token = str(reply.get("token"))
+                status, reply = await self._post(address, what, body)
         if status == 200:
-            return answer
+            return reply
         at = self._at(name, address)
-        for begin, (reason, advice) in _REFUSALS.items():
-            if _error_message(answer, begin):
+        for fragment, (reason, advice) in _REFUSALS.items():
+            if _error_message(reply, fragment):
                 raise Unsuitable(reason, f"{at} {advice}")
         if status == 404:
             # The peer port also answers /version and nothing under /v3.
@@ -84,7 +88,7 @@ class Etcd:
                 f"{at} does not serve etcd's JSON gateway, which the lab needs: start etcd (3.4 or later) "
                 f"with --enable-grpc-gateway=true, or set that in its configuration file{peer}",
             )
-        text = answer.get("message") or answer.get("error")
+        text = reply.get("message") or reply.get("error")
         raise Unsuitable(
             "NotSpoken",
             f"{at} answers {status}{f' ({text})' if text else ''} to the request /v3/{what}: see its log",
@@ -98,10 +102,10 @@ class Etcd:
             url, json=body, headers=headers, allow_redirects=False, **options
         ) as response:
             try:
-                answer = msgspec.json.decode(await beginning(response, LONGEST_REPLY))
+                reply = msgspec.json.decode(await beginning(response, LONGEST_REPLY))
             except msgspec.DecodeError:
-                answer = None
-            return response.status, answer if isinstance(answer, dict) else {}
+                reply = None
+            return response.status, reply if isinstance(reply, dict) else {}
 
     def _at(self, name: str, address: str) -> str:
         return f"{name} at {host_port(address, self._port)}"
@@ -110,12 +114,13 @@ class Etcd:
 def read(at: str, answer: dict[str, Any]) -> ServerStatus:
     """Parses the response to `maintenance/status`. `at` names the server in messages. Raises Unsuitable."""
     try:
-        own, leader = answer["header"]["member_id"], answer.get("leader", "0")
-        leads = own == leader
+        member_id, leader = answer["header"]["member_id"], answer.get("leader", "0")
+        leads = member_id == leader
+        follower_role = "learner" if answer.get("isLearner") else "follower"
         return ServerStatus(
             program="etcd",
             version=answer["version"],
-            role="leader" if leads else "learner" if answer.get("isLearner") else "follower",
+            role="leader" if leads else follower_role,
             leads=leads,
             group="" if leader == "0" else leader,
             ready=leader != "0" and not answer.get("errors"),
@@ -127,7 +132,7 @@ def read(at: str, answer: dict[str, Any]) -> ServerStatus:
 
 
 async def beginning(response: aiohttp.ClientResponse, longest: int) -> bytes:
-    """Reads at most `longest` bytes of an untrusted response body."""
+    """Reads at most `max_bytes` of an untrusted response body."""
     raw = b""
     while len(raw) < longest and (chunk := await response.content.read(longest - len(raw))):
         raw += chunk
@@ -135,4 +140,4 @@ async def beginning(response: aiohttp.ClientResponse, longest: int) -> bytes:
 
 
 def _error_message(answer: dict[str, Any], *parts: str) -> bool:
-    return any(part in str(answer.get("message") or answer.get("error")) for part in parts)
+    return any(fragment in str(answer.get("message") or answer.get("error")) for fragment in parts)

@@ -1,4 +1,4 @@
-"""Tells a run of a store with several shards, each of which has a leader and fails over by itself. Pure."""
+"""Reports the failovers of a store whose shards each have a leader and fail over by themselves. Pure."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
@@ -14,14 +14,15 @@ NS_PER_MS: Final = 1_000_000
 
 
 class _Failover(NamedTuple):
-    """A shard whose primary a fault hit, or which got another one while the fault lasted."""
+    """A shard whose primary a fault hit, or which got a new primary while the fault lasted."""
 
     start_ns: int
     end_ns: int
     shard: str
     old: RunEvent
+    """The election of the shard's primary before the fault."""
     new: RunEvent | None
-    """The first election of another member, up to the next fault."""
+    """The first election of another member before the next fault; None if there was none."""
 
     @property
     def outcome(self) -> str:
@@ -33,20 +34,26 @@ class _Failover(NamedTuple):
 
 
 def account(run: SystemRun) -> ReportSection:
-    """Empty for a store with one leader, about which the judge itself tells."""
+    """Returns the report's section on the shards' failovers; empty for a store with one leader.
+
+    The judge itself reports the failover of a single leader.
+    """
     elections = sorted(
-        (each for each in run.events if each.type == "LeaderElected" and _shard(each)), key=_time
+        (event for event in run.events if event.type == "LeaderElected" and _shard(event)), key=_time
     )
     if not elections:
         return ReportSection()
-    found = list(_failovers(run, elections))
+    failovers = list(_failovers(run, elections))
     first_ns = min((start_ns for start_ns, _ in run.faults), default=0)
-    earlier = [each for each in elections if _time(each) < first_ns]
-    before = [found[0].old] if found else earlier[-1:]
+    earlier = [election for election in elections if _time(election) < first_ns]
+    before = [failovers[0].old] if failovers else earlier[-1:]
+    sentences: list[Sentence] = []
+    for failover in failovers:
+        sentences += _sentences(failover)
     return ReportSection(
-        timed=tuple(sentence for each in found for sentence in _sentences(each)),
-        headline=tuple(each.outcome for each in found[:1]),
-        failover=_slowest(run, found),
+        timed=tuple(sentences),
+        headline=(failovers[0].outcome,) if failovers else (),
+        failover=_slowest(run, failovers),
         elections=(*before, *elections[len(earlier) :]),
     )
 
@@ -54,10 +61,14 @@ def account(run: SystemRun) -> ReportSection:
 def _failovers(run: SystemRun, elections: Sequence[RunEvent]) -> Iterator[_Failover]:
     for (start_ns, end_ns), targets in zip(run.faults, run.targets, strict=False):
         until_ns = min((start for start, _ in run.faults if start >= end_ns), default=float("inf"))
-        primaries = {_shard(each): each for each in elections if _time(each) < start_ns}
+        primaries = {_shard(election): election for election in elections if _time(election) < start_ns}
         for shard, old in primaries.items():
-            successors = (each for each in elections if _shard(each) == shard and each.subject != old.subject)
-            new = next((each for each in successors if start_ns <= _time(each) < until_ns), None)
+            successors = (
+                election
+                for election in elections
+                if _shard(election) == shard and election.subject != old.subject
+            )
+            new = next((election for election in successors if start_ns <= _time(election) < until_ns), None)
             if old.subject in targets or (new is not None and _time(new) <= end_ns):
                 yield _Failover(start_ns, end_ns, shard, old, new)
 
@@ -68,24 +79,27 @@ def _sentences(failover: _Failover) -> Iterator[Sentence]:
 
 
 def _slowest(run: SystemRun, found: Sequence[_Failover]) -> tuple[float | None, str]:
-    """Measures from a fault's start to the first write that the shard's new primary acknowledged."""
+    """Returns the longest failover in ms, or None if one did not finish, and a clause that explains it.
+
+    A failover lasts from the fault's start to the first write that the shard's new primary acknowledged.
+    """
     if not found:
         return None, "no fault hit the primary of a shard"
     writes = totals(run.operations).by_member
-    took = []
-    for each in found:
-        if each.new is None:
-            return None, f"nobody took over from {each.old.subject} as primary of {each.shard}"
-        first_ns = next((at for at in writes.get(each.new.subject, ()) if at > each.start_ns), None)
+    durations: list[tuple[float, str]] = []
+    for failover in found:
+        if failover.new is None:
+            return None, f"nobody took over from {failover.old.subject} as primary of {failover.shard}"
+        first_ns = next((at for at in writes.get(failover.new.subject, ()) if at > failover.start_ns), None)
         if first_ns is None:
-            return None, f"no write succeeded at {each.new.subject}, the new primary of {each.shard}"
-        took.append(((first_ns - each.start_ns) / NS_PER_MS, each.shard))
-    ms, shard = max(took, key=lambda each: each[0])
+            return None, f"no write succeeded at {failover.new.subject}, the new primary of {failover.shard}"
+        durations.append(((first_ns - failover.start_ns) / NS_PER_MS, failover.shard))
+    ms, shard = max(durations, key=lambda duration_and_shard: duration_and_shard[0])
     return ms, f"from the fault's start to the first ok write at the new primary of {shard}"
 
 
 def _shard(election: RunEvent) -> str:
-    """Empty in a store with one leader."""
+    """Returns the shard that an election was for; "" in a store with one leader."""
     facts = facts_of(election, ShardElection)
     return "" if facts is None else facts.shard
 

@@ -1,6 +1,6 @@
 """A store that only the user's own client can talk to: `speaks: client`.
 
-The operator sends it nothing. Its pods say whether the members run, and a load on it says who leads.
+The operator sends it nothing. Its pods show whether the members run, and a load on it reports who leads.
 """
 
 from collections import Counter
@@ -18,21 +18,25 @@ from faultlab_operator.systems.existing.service import PodReader
 
 
 def leader_seen_by(member: str, views: Mapping[str, str | None]) -> str | None:
-    """A member's own view counts, so that a split brain shows. Without one, it leads if most say so."""
-    if own := views.get(member):
-        return own
+    """Returns whom a member takes for the leader, given each member's view.
+
+    The member's own view comes first, so that a split brain shows. A member without a view is the leader if
+    most others say so; otherwise the result is None.
+    """
+    if own_view := views.get(member):
+        return own_view
     votes = Counter(leader for leader in views.values() if leader)
     return member if 2 * votes[member] > votes.total() else None
 
 
 class ClientReader(PodReader):
-    """Adds what the client's `leader` says to the status of each pod."""
+    """Reads each member's status from its pod, and adds the leader that the user's client reports."""
 
     def __init__(self, spec: ExistingSystemSpec, system: Key, services: Services) -> None:
         super().__init__(spec)
         self._leader, self._system, self._services = spec.leader, system, services
         self._ready_start: dict[str, str] = {}
-        """By member: the start of the last container that was ready."""
+        """The start time of each member's last container that was ready."""
 
     async def fetch_status(self, name: str, _address: str) -> MemberStatus:
         status = await super().fetch_status(name, _address)
@@ -44,15 +48,21 @@ class ClientReader(PodReader):
         is_restarting = self._ready_start.get(name, started_at) != started_at
         if leader is None and not is_restarting and (load := self._load()) is not None:
             # The load runs its author's code, so only the names of members are taken from it.
-            views = {each: whom for each, whom in (load.leaders or {}).items() if whom in self.pods}
+            views = {
+                member: leader_name
+                for member, leader_name in (load.leaders or {}).items()
+                if leader_name in self.pods
+            }
             leader = leader_seen_by(name, views)
             # During an election a fault must wait for the leader, and not conclude that there never is one.
             ready = ready and (bool(views) or load.phase != "running")
-        role = None if leader is None else "leader" if leader == name else "follower"
+        role = None
+        if leader is not None:
+            role = "leader" if leader == name else "follower"
         return replace(status, leader=leader, role=role, ready=ready)
 
     def _load(self) -> LoadStatus | None:
-        """The status of a load on this system whose client has `leader`."""
+        """Returns the status of a load on this system whose client has a `leader` method, if there is one."""
         cache, (kind, namespace, name) = self._services.cache, self._system
         for load in cache.list("LoadTest", namespace):
             system = (load.get("spec") or {}).get("system") or {}
@@ -65,7 +75,8 @@ class ClientReader(PodReader):
                 continue
             if status.phase not in ("finished", "failed"):
                 return status
-            # Its last word holds until its run is judged, which must not see the leader vanish.
+            # A finished load's last report counts until its run is judged, so that the judge does not see the
+            # leader vanish.
             run = cache.get("Scenario", namespace, (load["metadata"].get("labels") or {}).get(SCENARIO, ""))
             if run is not None and (run.get("status") or {}).get("phase") != "Done":
                 return status

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 KNOCK_S: Final = 4.0
 """The timeout of a member's first check."""
 REMEMBERED: Final = 2 * MOST_MEMBERS
-"""Leaders by the group that follows them; the oldest are forgotten."""
+"""How many replication groups' leaders are remembered. The oldest are forgotten."""
 
 
 class ExternalStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
@@ -30,7 +30,7 @@ class ExternalStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
 
     program: str
     part: str | None = None
-    """Its shard, in a store that has them."""
+    """The member's shard, in a store that has shards."""
     shards: int | None = None
     """The number of shards that it knows; None in a store that has none."""
 
@@ -39,7 +39,7 @@ class ExternalStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
         return self.part
 
     def positions(self) -> dict[str, int]:
-        """Each shard has a log of its own."""
+        """Returns the applied index by log. In a store with shards, each shard has its own log."""
         if self.shards is None:
             return super().positions()
         return {self.part: self.applied_index or 0} if self.part else {}
@@ -60,7 +60,10 @@ def _postgres(spec: ExistingSystemSpec, login: Login | None, trust: tls.Trust | 
 
 
 class StatusPoller:
-    """One system's: give `fetch_status` to the members' hub, and `pods` whenever the pods have changed."""
+    """Polls the members of one ExistingSystem in their own protocol.
+
+    Pass `fetch_status` to the members hub, and set `pods` whenever the pods have changed.
+    """
 
     def __init__(
         self,
@@ -81,9 +84,9 @@ class StatusPoller:
         self._leaders: dict[str, str] = {}
 
     async def knock(self, pod: ExternalPod) -> None:
-        """Whether the member is what the manifest says, before it is asked again and again.
+        """Checks that a new member is what the manifest says, before it is polled regularly.
 
-        Raises Unsuitable.
+        Raises Unsuitable if it is not, or does not answer.
         """
         assert pod.address is not None, "it runs"
         try:
@@ -111,7 +114,7 @@ class StatusPoller:
         """Polls the member's current status. Raises MemberUnreachable, OSError."""
         refusal = None
         try:
-            seen = await self._ask(name, address)
+            server_status = await self._ask(name, address)
         except Unsuitable as problem:
             refusal = problem
             raise
@@ -122,18 +125,18 @@ class StatusPoller:
                 self.refusals[name] = refusal
         pod = self.pods.get(name)
         return ExternalStatus(
-            program=seen.program,
+            program=server_status.program,
             system=self.spec.speaks,
             member=name,
-            version=seen.version,
-            role=seen.role,
-            term=seen.term,
-            leader=self.spec.leader or self._leader(name, seen),
-            ready=seen.ready,
+            version=server_status.version,
+            role=server_status.role,
+            term=server_status.term,
+            leader=self.spec.leader or self._leader(name, server_status),
+            ready=server_status.ready,
             started_at=pod.started_at if pod is not None else "",
-            applied_index=seen.applied_index,
-            part=seen.shard.name if seen.shard else None,
-            shards=seen.shard.total if seen.shard else None,
+            applied_index=server_status.applied_index,
+            part=server_status.shard.name if server_status.shard else None,
+            shards=server_status.shard.total if server_status.shard else None,
         )
 
     async def _ask(self, name: str, address: str) -> ServerStatus:

@@ -21,8 +21,11 @@ from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 
 IDLE_S: Final = 0.5
-"""A session costs the server a process, so it is kept between the fast polls of a run. It is not kept longer:
-a smart shutdown waits for every session."""
+"""How long an unused session is kept.
+
+A session costs the server a process, so it is kept between the fast polls of a run. It is not kept longer,
+because a smart shutdown waits for every session.
+"""
 
 _STATUS: Final = """
 SELECT pg_is_in_recovery(),
@@ -63,17 +66,20 @@ _Session = psycopg.AsyncConnection[tuple[Any, ...]]
 
 
 class Answer(NamedTuple):
-    """A server's row for `_STATUS`."""
+    """The row that a server returns for `_STATUS_QUERY`."""
 
     in_recovery: bool
     version: str
     cluster: str
     """The system identifier, which replicas inherit."""
     timeline: int | None
-    """A replica tells it only to users with the role pg_read_all_stats."""
+    """The timeline. A replica reports it only to users with the role pg_read_all_stats."""
     receives: bool
+    """Whether the server streams WAL from a primary."""
     sends: bool
+    """Whether a replica streams WAL from this server."""
     position: int | None
+    """The WAL position in bytes: replayed on a replica, written on a primary."""
 
 
 class Postgres:
@@ -86,12 +92,12 @@ class Postgres:
         self._trust = trust
         self._turns: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._idle: dict[str, tuple[_Session, asyncio.TimerHandle]] = {}
-        """By address."""
+        """The unused sessions by address, each with the timer that closes it."""
         self._followed: dict[str, int] = {}
-        """By cluster, the latest timeline whose primary had a replica."""
+        """The latest timeline whose primary had a replica, by cluster."""
 
     async def fetch_status(self, name: str, address: str) -> ServerStatus:
-        """Raises Unsuitable, OSError."""
+        """Queries the member's status. Raises Unsuitable or OSError."""
         try:
             async with self._turns[name]:
                 return self.read(await self._ask(address))
@@ -99,7 +105,11 @@ class Postgres:
             raise self._problem(f"{name} at {host_port(address, self._port)}", error) from error
 
     def read(self, answer: Answer) -> ServerStatus:
-        """A replica that does not tell its timeline follows the latest primary that has had a replica."""
+        """Converts a row to a status.
+
+        A replica that does not report its timeline is taken to follow the latest primary that has had a
+        replica.
+        """
         leads, timeline = not answer.in_recovery, answer.timeline
         if leads and answer.sends and timeline:
             self._followed[answer.cluster] = max(timeline, self._followed.get(answer.cluster, 0))
@@ -115,11 +125,15 @@ class Postgres:
         )
 
     async def _ask(self, address: str) -> Answer:
+        """Runs the status query on an idle or a new session.
+
+        If it is cancelled, it breaks the session at once.
+        """
         session = self._take(address) or await self._connect(address)
-        asking = asyncio.create_task(self._query(address, session))
-        asking.add_done_callback(lambda done: done.cancelled() or done.exception())
+        query_task = asyncio.create_task(self._query(address, session))
+        query_task.add_done_callback(lambda done: done.cancelled() or done.exception())
         try:
-            return await asyncio.shield(asking)
+            return await asyncio.shield(query_task)
         except asyncio.CancelledError:
             # psycopg would answer a cancellation by waiting for the server, which may be paused. A broken
             # socket ends the query at once.
@@ -165,6 +179,7 @@ class Postgres:
             )
 
     def _problem(self, at: str, error: psycopg.Error) -> Exception:
+        """Returns an Unsuitable with advice for an error that the user can fix, and otherwise an OSError."""
         text = str(error)
         detail = text.strip().partition("\n")[0].rpartition(" failed: ")[2]
         if self._trust is not None:
@@ -190,7 +205,10 @@ class Postgres:
 
 @contextmanager
 def _tls_settings(trust: tls.Trust | None, address: str) -> Iterator[dict[str, str]]:
-    """Without a CA, TLS is used where the server offers it and nothing is verified, as libpq does."""
+    """Yields libpq's TLS settings.
+
+    Without a CA, TLS is used if the server offers it, and nothing is verified.
+    """
     if trust is None:
         yield {"host": address, "sslmode": "prefer"}
         return

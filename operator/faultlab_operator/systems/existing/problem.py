@@ -21,14 +21,17 @@ TIMEOUT_S: Final = {
     **dict.fromkeys(_MAY_BE_CREATED, 30.0),
     **dict.fromkeys(_MAY_BE_SET_UP, 60.0),
 }
-"""See `Topology.patience_s`. A database's operator may still create pods, users and certificates. NoAnswer is
-left out: a server without a readiness probe may take any time to start."""
+"""How long a run waits for each problem to go away; see `Topology.patience_s`.
+
+A database's operator may still create pods, users and certificates. NoAnswer is left out, because a server
+without a readiness probe may take any time to start.
+"""
 
 
 class Unsuitable(MemberUnreachable):
-    """A pod, or what it answers, is not as the manifest says; the message says what to write instead."""
+    """A pod, or its response, is not what the manifest says. The message says what to write instead."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)
         self.reason = reason
-        """One CamelCase word, a condition's."""
+        """The reason for a condition, as one CamelCase word."""

@@ -1,6 +1,6 @@
 """Detects the protocol behind a port with a few harmless requests.
 
-An HTTP request makes Redis write of an attack into its log, so it is greeted in its own way first.
+Redis logs an HTTP request as an attack, so a Redis PING is tried first.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ from faultlab_operator.systems.existing.resource import ClientProtocol
 Found = Literal["redis", "etcd", "postgres", "http", "tls", "unknown"]
 
 EACH_S: Final = 0.5
-"""How long an answer to one question is waited for."""
+"""How long to wait for the response to one probe."""
 _SSL_REQUEST: Final = bytes.fromhex("00000008 04d2162f")
 """A PostgreSQL client's first message, which the server answers with S or N."""
 
@@ -38,27 +38,27 @@ async def check_port(
     """Raises Unsuitable where the port speaks something else, OSError where nobody answers at all."""
     if speaks == "postgres" and await _answers_as_postgres(address, port):
         return
-    found = await recognise(http, address, port)
-    if found != speaks:
-        reason = "TLS" if found == "tls" else "NotSpoken"
-        advice = _ADVICE[found].format(speaks=speaks)
+    detected = await recognise(http, address, port)
+    if detected != speaks:
+        reason = "TLS" if detected == "tls" else "NotSpoken"
+        advice = _ADVICE[detected].format(speaks=speaks)
         raise Unsuitable(reason, f"{name}: port {host_port(address, port)} {advice}")
 
 
 async def recognise(http: aiohttp.ClientSession, address: str, port: int) -> Found:
-    """Raises OSError if it cannot connect."""
+    """Returns the protocol that the port speaks. Raises OSError if it cannot connect."""
     if await _answers_as_redis(address, port):
         return "redis"
-    served = await _answers_as_http(http, address, port)
-    if served is not None:
-        return served
+    http_kind = await _answers_as_http(http, address, port)
+    if http_kind is not None:
+        return http_kind
     if await _answers_as_postgres(address, port):
         return "postgres"
     return "tls" if await answers_as_tls(address, port) else "unknown"
 
 
 async def _answers_as_redis(address: str, port: int) -> bool:
-    # Or an error: that a password is missing, that data are being loaded.
+    # An error counts too, such as a missing password or data that is still being loaded.
     return (await _first_bytes(address, port, b"PING\r\n"))[:1] in (b"+", b"-")
 
 
@@ -67,6 +67,9 @@ async def _answers_as_postgres(address: str, port: int) -> bool:
 
 
 async def _first_bytes(address: str, port: int, greeting: bytes) -> bytes:
+    """Sends the greeting on a new connection, and returns up to five bytes of the response; empty if none
+    came.
+    """
     async with asyncio.timeout(EACH_S):
         reader, writer = await asyncio.open_connection(address, port)
     try:
@@ -80,6 +83,7 @@ async def _first_bytes(address: str, port: int, greeting: bytes) -> bytes:
 
 
 async def _answers_as_http(http: aiohttp.ClientSession, address: str, port: int) -> Found | None:
+    """Returns `etcd`, `http` or `tls` from the response to `GET /version`; None without a response."""
     url = f"http://{url_host(address)}:{port}/version"
     try:
         timeout = aiohttp.ClientTimeout(total=EACH_S)
@@ -101,7 +105,7 @@ async def answers_as_tls(address: str, port: int) -> bool:
             _, writer = await asyncio.open_connection(address, port, ssl=context)
         writer.close()
     except ssl.SSLError as error:
-        # Also one that wants a certificate of its clients says so in TLS.
+        # A server that demands a client certificate fails the handshake with an alert, which is TLS too.
         return "ALERT" in (error.reason or "")
     except (OSError, TimeoutError):
         return False

@@ -1,7 +1,7 @@
 """Reconciles an ExistingSystem: finds its pods, polls them and reports their status.
 
-What may never happen: that a pod is changed, labelled or owned. All that is written is the resource's own
-status, and Events about it.
+A pod is never changed, labelled or owned. The reconciler writes only the resource's own status, and Events
+about it.
 """
 
 import asyncio
@@ -51,11 +51,11 @@ class _State:
     """The uid, generation, login and CA; if any changes, the members count as new."""
     poller: StatusPoller | PodReader
     admitted: dict[str, str] = field(default_factory=dict)
-    """The pods, by name and uid, that have shown that they are what the manifest says."""
+    """The uid by name of each pod that has been verified to be what the manifest says."""
 
 
 class ExistingSystemReconciler:
-    """Level-triggered. Watches bring the pods from the moment at which the resource is known."""
+    """Finds and polls the pods that each ExistingSystem selects. Watches deliver them once it is cached."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -85,23 +85,26 @@ class ExistingSystemReconciler:
         return SETTLED_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
 
     async def _observe(self, key: Key, system: ExistingSystem) -> ExistingSystemStatus:
-        """Raises Unsuitable where there are no members that the lab may touch."""
+        """Finds the members, makes the hub follow them, and returns the new status.
+
+        Raises Unsuitable if there are no members that the lab may touch.
+        """
         services = self._services
         check_namespace(key.namespace, services.cache.get("Namespace", "", key.namespace))
         check_selector(system.spec)
-        known = await self._load_state(key, system)
-        pods, makers = (services.cache.list(kind, key.namespace) for kind in SOURCES)
-        external_pods = find_external_pods(system, pods, makers)
+        state = await self._load_state(key, system)
+        pods, stateful_sets = (services.cache.list(kind, key.namespace) for kind in SOURCES)
+        external_pods = find_external_pods(system, pods, stateful_sets)
         _check_leader(system, external_pods)
-        known.poller.pods = {pod.name: pod for pod in external_pods}
-        before = known.admitted
-        problems = await self._admit(known, external_pods)
+        state.poller.pods = {pod.name: pod for pod in external_pods}
+        admitted_before = state.admitted
+        problems = await self._admit(state, external_pods)
         services.members.follow(
             key,
             tuple(pod.name for pod in external_pods),
-            {pod.name: pod.address for pod in external_pods if pod.address and pod.name in known.admitted},
+            {pod.name: pod.address for pod in external_pods if pod.address and pod.name in state.admitted},
             {pod.name: pod.uid for pod in external_pods},
-            known.poller.fetch_status,
+            state.poller.fetch_status,
         )
         if system.spec.service is not None:
             await services.members.refresh(key)
@@ -113,7 +116,7 @@ class ExistingSystemReconciler:
             status = behind_service(system, external_pods, problem, services.clock.now())
             status.sticky_members = [pod.name for pod in external_pods if pod.name in sticky] or None
             return status
-        if known.admitted != before or system.spec.speaks == SPEAKS:
+        if state.admitted != admitted_before or system.spec.speaks == SPEAKS:
             # New members, and those that are known only by their pods, need not wait for the next poll.
             await services.members.refresh(key)
         return observed(
@@ -124,10 +127,10 @@ class ExistingSystemReconciler:
         """Returns the resource's state and caches its pods, since no watch reports earlier pods again."""
         metadata, cache = system.metadata, self._services.cache
         login, ca = await read_login(self._services.kube, system), await read_ca(self._services.kube, system)
-        known = self._known.get(key)
-        what = (metadata.uid, metadata.generation, login, ca)
-        if known is not None and known.what == what:
-            return known
+        state = self._known.get(key)
+        identity = (metadata.uid, metadata.generation, login, ca)
+        if state is not None and state.what == identity:
+            return state
         self._forget(key)
         for kind in SOURCES:
             for obj in await self._services.kube.list(kind, key.namespace):
@@ -139,18 +142,22 @@ class ExistingSystemReconciler:
             poller = ClientReader(spec, key, self._services)
         else:
             poller = PodReader(spec) if spec.service else StatusPoller(self._services.http, spec, login, ca)
-        self._known[key] = _State(what, poller)
+        self._known[key] = _State(identity, poller)
         return self._known[key]
 
     async def _admit(self, known: _State, pods: Sequence[ExternalPod]) -> dict[str, Unsuitable]:
-        """Has every pod that is new show what it is; says what is wrong with whom."""
+        """Verifies every new pod, and admits those that pass. Returns the current problems by pod name."""
         uids = {pod.name: pod.uid for pod in pods}
         known.admitted = {name: uid for name, uid in known.admitted.items() if uids.get(name) == uid}
-        known.poller.refusals = {name: why for name, why in known.poller.refusals.items() if name in uids}
-        problems = {name: why for name, why in known.poller.refusals.items() if name in known.admitted}
+        known.poller.refusals = {
+            name: refusal for name, refusal in known.poller.refusals.items() if name in uids
+        }
+        problems = {
+            name: refusal for name, refusal in known.poller.refusals.items() if name in known.admitted
+        }
         new = [pod for pod in pods if pod.address and pod.name not in known.admitted]
-        found = await asyncio.gather(*(_probe(known.poller, pod) for pod in new))
-        for pod, problem in zip(new, found, strict=True):
+        results = await asyncio.gather(*(_probe(known.poller, pod) for pod in new))
+        for pod, problem in zip(new, results, strict=True):
             if problem is None:
                 known.admitted = known.admitted | {pod.name: pod.uid}
             else:
@@ -160,21 +167,22 @@ class ExistingSystemReconciler:
     async def _write_status(self, key: Key, system: ExistingSystem, status: ExistingSystemStatus) -> None:
         uid = system.metadata.uid
         if await self._services.kube.patch_status(*key, status.wire(), uid=uid):
-            for each in status_events(system.status, status):
-                await self._services.announce(key, each, uid=uid)
+            for event in status_events(system.status, status):
+                await self._services.announce(key, event, uid=uid)
 
     def _forget(self, key: Key) -> None:
         """Forgets the resource, and the pods that no other resource selects."""
         self._known.pop(key, None)
         self._services.members.forget(key)
         cache = self._services.cache
-        for obj in [obj for kind in SOURCES for obj in cache.list(kind, key.namespace)]:
-            if not _is_needed(obj, cache):
-                cache.drop(obj)
+        for kind in SOURCES:
+            for obj in cache.list(kind, key.namespace):
+                if not _is_needed(obj, cache):
+                    cache.drop(obj)
 
 
 def _is_needed(obj: Object, cache: Cache) -> bool:
-    """Whether a pod or StatefulSet is the lab's own or is selected by an ExistingSystem."""
+    """Returns whether a pod or StatefulSet is the lab's own or is selected by an ExistingSystem."""
     metadata = obj["metadata"]
     return is_ours(obj["kind"], metadata.get("labels")) or any(
         is_selected(manifest, obj)
@@ -191,6 +199,7 @@ async def _probe(poller: StatusPoller | PodReader, pod: ExternalPod) -> Unsuitab
 
 
 def _check_leader(system: ExistingSystem, pods: Sequence[ExternalPod]) -> None:
+    """Raises Unsuitable if `spec.leader` names a pod that is not a member."""
     names = [pod.name for pod in pods]
     if system.spec.leader is not None and system.spec.leader not in names:
         raise Unsuitable(

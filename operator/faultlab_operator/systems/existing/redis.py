@@ -44,28 +44,28 @@ _REFUSALS: Final = {
 async def fetch_status(
     name: str, address: str, port: int, login: Login | None, trust: Trust | None = None
 ) -> ServerStatus:
-    """Asks the member. Raises Unsuitable, OSError."""
+    """Queries a Redis server's role, and its shard if it is in a cluster. Raises Unsuitable or OSError."""
     at = f"{name} at {host_port(address, port)}"
 
-    async def replies_to(*commands: tuple[str, ...]) -> list[str]:
-        logging_in = [] if login is None else [("AUTH", *login)]
+    async def send(*commands: tuple[str, ...]) -> list[str]:
+        auth_commands = [] if login is None else [("AUTH", *login)]
         try:
-            replies = await ask(address, port, *logging_in, *commands, trust=trust)
+            replies = await ask(address, port, *auth_commands, *commands, trust=trust)
         except InvalidReply as error:
             raise Unsuitable("NotSpoken", f"{at} does not answer as a Redis server: {error}") from error
         for reply in replies:
-            refusal = next((entry for begin, entry in _REFUSALS.items() if reply.startswith(begin)), None)
+            refusal = next((advice for prefix, advice in _REFUSALS.items() if reply.startswith(prefix)), None)
             if refusal is not None:
                 raise Unsuitable(refusal[0], f"{at} {refusal[1]}")
-        return replies[len(logging_in) :]
+        return replies[len(auth_commands) :]
 
-    ping, *infos = await replies_to(("PING",), ("INFO", "server"), ("INFO", "replication"))
+    ping, *infos = await send(("PING",), ("INFO", "server"), ("INFO", "replication"))
     status = read(at, ping, "\n".join(infos))
     if status.shard is None:
         return status
-    if ping != "PONG":  # While it loads its data, it does not say where it belongs.
+    if ping != "PONG":  # A server that is loading its data does not report its shard.
         return status._replace(leads=False, group="")
-    info, nodes = await replies_to(("CLUSTER", "INFO"), ("CLUSTER", "NODES"))
+    info, nodes = await send(("CLUSTER", "INFO"), ("CLUSTER", "NODES"))
     try:
         return in_cluster(status, info, nodes)
     except ValueError as error:

@@ -1,4 +1,4 @@
-"""Reads a member's place in a Redis Cluster from its own view, CLUSTER INFO and CLUSTER NODES. Pure."""
+"""Reads a member's shard in a Redis Cluster from its own view, CLUSTER INFO and CLUSTER NODES. Pure."""
 
 from typing import Final, NamedTuple
 
@@ -21,25 +21,30 @@ def in_cluster(status: ServerStatus, info: str, nodes: str) -> ServerStatus:
     Shards are numbered by their lowest slot, so a shard keeps its name over a failover. A member has none
     until it knows the owner of every slot, and neither has a primary without slots.
     """
-    facts = dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
-    known = [_node(line) for line in nodes.splitlines() if line]
-    (myself,) = (node for node in known if node.myself)
-    owners = sorted((node.first_slot, node.id) for node in known if node.first_slot is not None)
+    fields = dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
+    cluster_nodes = [_node(line) for line in nodes.splitlines() if line]
+    (myself,) = (node for node in cluster_nodes if node.myself)
+    owners = sorted((node.first_slot, node.id) for node in cluster_nodes if node.first_slot is not None)
     order = [owner for _, owner in owners]
-    whole = facts.get("cluster_slots_assigned") == str(SLOTS)
-    placed = whole and myself.primary in order
+    all_slots_assigned = fields.get("cluster_slots_assigned") == str(SLOTS)
+    has_shard = all_slots_assigned and myself.primary in order
     return status._replace(
-        leads=status.leads and placed and myself.primary == myself.id,
-        group=myself.primary if placed else "",
-        ready=status.ready and whole and facts.get("cluster_state") == "ok",
-        shard=Shard(f"shard-{order.index(myself.primary)}" if placed else None, len(order)),
+        leads=status.leads and has_shard and myself.primary == myself.id,
+        group=myself.primary if has_shard else "",
+        ready=status.ready and all_slots_assigned and fields.get("cluster_state") == "ok",
+        shard=Shard(f"shard-{order.index(myself.primary)}" if has_shard else None, len(order)),
     )
 
 
 def _node(line: str) -> _Node:
-    own, _address, flags, primary, _ping, _pong, _epoch, _link, *slots = line.split()
+    node_id, _address, flags, primary, _ping, _pong, _epoch, _link, *slots = line.split()
     # Slots in brackets are being moved, and their owner lists them once more.
-    firsts = [int(each.partition("-")[0]) for each in slots if not each.startswith("[")]
+    first_slots = [
+        int(slot_range.partition("-")[0]) for slot_range in slots if not slot_range.startswith("[")
+    ]
     return _Node(
-        own, "myself" in flags.split(","), own if primary == "-" else primary, min(firsts, default=None)
+        node_id,
+        "myself" in flags.split(","),
+        node_id if primary == "-" else primary,
+        min(first_slots, default=None),
     )

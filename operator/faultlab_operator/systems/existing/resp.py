@@ -13,9 +13,9 @@ class InvalidReply(Exception):
 
 
 async def ask(address: str, port: int, *commands: tuple[str, ...], trust: Trust | None = None) -> list[str]:
-    """One connection, all commands at once, and the reply to each: the text, or the error with its `-`.
+    """Pipelines the commands on a new connection, and returns each reply as text. An error keeps its `-`.
 
-    Raises OSError, and InvalidReply.
+    Raises OSError or InvalidReply.
     """
     reader, writer = await asyncio.open_connection(
         address, port, limit=LONGEST_REPLY, **connect_options(trust, address)

@@ -15,7 +15,10 @@ from faultlab_operator.systems.existing.tls import Trust
 
 
 async def read_login(kube: KubeClient, system: ExistingSystem) -> Login | None:
-    """Raises Unsuitable. The login of the user's own client is its load's business."""
+    """Returns the login from the system's Secret, or None if the operator needs none. Raises Unsuitable.
+
+    With a user's own client, only the load logs in.
+    """
     if system.spec.credentials is None or system.spec.speaks == SPEAKS:
         return None
     options = "--type=kubernetes.io/basic-auth --from-literal=username=USER --from-literal=password=PASSWORD"
@@ -30,28 +33,30 @@ async def read_ca(kube: KubeClient, system: ExistingSystem) -> str | None:
     secret = system.spec.tls.ca_secret
     options = f"--from-file={secret.key}=FILE"
     (ca,) = await _read(kube, system.metadata.namespace, secret.name, (secret.key,), options)
-    where = f"key {secret.key} of Secret {secret.name}"
+    location = f"key {secret.key} of Secret {secret.name}"
     if "PRIVATE KEY" in ca:  # Loads mount it.
-        raise Unsuitable("NoCA", f"{where} holds a private key: name one with the CA's certificate alone")
+        raise Unsuitable("NoCA", f"{location} holds a private key: name one with the CA's certificate alone")
     try:
         Trust(ca, None)
     except (ssl.SSLError, TypeError, ValueError) as error:
-        raise Unsuitable("NoCA", f"{where} holds no certificate: put the CA's there, as PEM") from error
+        raise Unsuitable("NoCA", f"{location} holds no certificate: put the CA's there, as PEM") from error
     return ca
 
 
 async def _read(kube: KubeClient, namespace: str, name: str, keys: Sequence[str], options: str) -> list[str]:
-    make = f"`kubectl -n {namespace} create secret generic {name} {options}`"
+    """Returns the values of these keys of a Secret. `options` is for the advice on creating the Secret."""
+    create_command = f"`kubectl -n {namespace} create secret generic {name} {options}`"
     try:
         secret = await kube.get("Secret", namespace, name)
     except NotFound as error:
         raise Unsuitable(
-            "NoSecret", f"there is no Secret {name} in namespace {namespace}: make it with {make}"
+            "NoSecret", f"there is no Secret {name} in namespace {namespace}: make it with {create_command}"
         ) from error
     try:
         data = secret.get("data") or {}
         return [base64.b64decode(data[key]).decode().strip() for key in keys]
     except (KeyError, binascii.Error, UnicodeDecodeError) as error:
         raise Unsuitable(
-            "NoSecret", f"Secret {name} has no usable key {error}: name another, or make it with {make}"
+            "NoSecret",
+            f"Secret {name} has no usable key {error}: name another, or make it with {create_command}",
         ) from error

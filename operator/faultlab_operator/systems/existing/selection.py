@@ -1,7 +1,7 @@
-"""Which pods an ExistingSystem means, and whether the lab may touch them. Pure.
+"""Finds the pods that an ExistingSystem selects, and checks that the lab may touch them. Pure.
 
-What may never happen: that a pod of the host's network, of the lab itself or of a namespace that has not
-opted in becomes a member, since faults go by the members.
+Faults target members. So a pod must never become a member if it is on the host's network, belongs to the lab
+itself, or is in a namespace that has not opted in.
 """
 
 from collections.abc import Mapping, Sequence
@@ -31,7 +31,7 @@ from faultlab_operator.systems.existing.resource import (
 
 Pod = Mapping[str, Any]
 Maker = Mapping[str, Any]
-"""A StatefulSet: it alone makes pods whose names are known beforehand."""
+"""A raw StatefulSet, the only workload whose pods' names are known in advance."""
 
 NOTHING_SELECTED: Final = "NothingSelected"
 TERMINATING: Final = "MembersTerminating"
@@ -46,7 +46,7 @@ class ExternalPod(NamedTuple):
 
     name: str
     address: str | None = None
-    """None as long as it does not run."""
+    """The pod's IP address; None until it runs."""
     uid: str = ""
     started_at: str = ""
     """When the container that serves clients started; empty if it does not run."""
@@ -58,44 +58,44 @@ class ExternalPod(NamedTuple):
     image: str = ""
     """The image of the container that serves clients."""
     problem: str = ""
-    """Why it does not start, beginning with its name; empty if it runs or starts normally."""
+    """Why the pod does not start, beginning with its name; empty if it runs or starts normally."""
 
 
 def selects(selector: PodSelector, labels: Mapping[str, str]) -> bool:
-    """Whether a pod with these labels is meant."""
+    """Returns whether the selector matches these labels. An empty selector matches nothing."""
     if not selector.match_labels.items() <= labels.items():
         return False
-    for wanted in selector.match_expressions:
-        value = labels.get(wanted.key)
-        holds = {
-            "In": value in wanted.values,
-            "NotIn": value not in wanted.values,
+    for requirement in selector.match_expressions:
+        value = labels.get(requirement.key)
+        result_by_operator = {
+            "In": value in requirement.values,
+            "NotIn": value not in requirement.values,
             "Exists": value is not None,
             "DoesNotExist": value is None,
         }
-        if not holds[wanted.operator]:
+        if not result_by_operator[requirement.operator]:
             return False
     return bool(selector.match_labels or selector.match_expressions)
 
 
 def in_words(selector: PodSelector) -> str:
     """Formats the selector for `kubectl -l`."""
-    words = [f"{key}={value}" for key, value in selector.match_labels.items()]
-    for wanted in selector.match_expressions:
-        among = f"({','.join(wanted.values)})"
-        words.append(
+    terms = [f"{key}={value}" for key, value in selector.match_labels.items()]
+    for requirement in selector.match_expressions:
+        value_list = f"({','.join(requirement.values)})"
+        terms.append(
             {
-                "In": f"{wanted.key} in {among}",
-                "NotIn": f"{wanted.key} notin {among}",
-                "Exists": wanted.key,
-                "DoesNotExist": f"!{wanted.key}",
-            }[wanted.operator]
+                "In": f"{requirement.key} in {value_list}",
+                "NotIn": f"{requirement.key} notin {value_list}",
+                "Exists": requirement.key,
+                "DoesNotExist": f"!{requirement.key}",
+            }[requirement.operator]
         )
-    return ",".join(words)
+    return ",".join(terms)
 
 
 def check_namespace(name: str, namespace: Mapping[str, Any] | None) -> None:
-    """Raises Unsuitable where faults are not allowed; None is one that is not known."""
+    """Raises Unsuitable unless the namespace has opted in to faults. `namespace` is None if it is unknown."""
     labels = ((namespace or {}).get("metadata") or {}).get("labels") or {}
     if labels.get(CHAOS) != "enabled":
         raise Unsuitable(
@@ -120,45 +120,51 @@ def check_selector(spec: ExistingSystemSpec) -> None:
 def find_external_pods(
     system: ExistingSystem, pods: Sequence[Pod], makers: Sequence[Maker]
 ) -> list[ExternalPod]:
-    """The members among the pods of its namespace, in order, with those that `makers` are about to make: one
-    that is missing for a moment is still a member. Raises Unsuitable."""
+    """Returns the system's members among the pods of its namespace, in order. Raises Unsuitable.
+
+    Pods that a StatefulSet is about to create are included, so a pod that is briefly missing stays a member.
+    """
     name = system.metadata.namespace
     selector = system.spec.selector
-    there = {pod["metadata"]["name"]: pod for pod in pods if not _is_over(pod)}
-    to_come = {pod["metadata"]["name"]: pod for maker in makers for pod in _made_by(maker)}
-    found = [pod for pod in (to_come | there).values() if selects(selector, _labels(pod))]
-    if not found and any(is_terminating(pod) and selects(selector, _labels(pod)) for pod in pods):
+    existing = {pod["metadata"]["name"]: pod for pod in pods if not _is_over(pod)}
+    planned: dict[str, Pod] = {}
+    for stateful_set in makers:
+        planned |= {pod["metadata"]["name"]: pod for pod in _made_by(stateful_set)}
+    selected = [pod for pod in (planned | existing).values() if selects(selector, _labels(pod))]
+    if not selected and any(is_terminating(pod) and selects(selector, _labels(pod)) for pod in pods):
         raise Unsuitable(
             TERMINATING,
             f"all pods with the labels {in_words(selector)} are terminating, and none has replaced them yet",
         )
-    if not found:
+    if not selected:
         raise Unsuitable(
             NOTHING_SELECTED,
             f"no pod in namespace {name} has the labels {in_words(selector)}: write those in spec.selector "
             f"that `kubectl -n {name} get pods --show-labels` shows",
         )
-    for pod in found:
+    for pod in selected:
         _check(pod)
     known = {member.name for member in system.status.members}
-    if len(found) > MOST_MEMBERS and known and superseded(found):
+    if len(selected) > MOST_MEMBERS and known and superseded(selected):
         # A rollout's surge pods become members as the old ones leave.
-        found = sorted(found, key=lambda pod: pod["metadata"]["name"] not in known)[:MOST_MEMBERS]
-    if len(found) > MOST_MEMBERS:
+        selected = sorted(selected, key=lambda pod: pod["metadata"]["name"] not in known)[:MOST_MEMBERS]
+    if len(selected) > MOST_MEMBERS:
         raise Unsuitable(
             "TooManyMembers",
             f"more than {MOST_MEMBERS} pods have the labels {in_words(selector)}, which is too many "
             "members: add a label to spec.selector that only its members have",
         )
     return sorted(
-        (_external_pod(pod, system.spec.client_port) for pod in found),
+        (_external_pod(pod, system.spec.client_port) for pod in selected),
         key=lambda member: _ordinal(member.name),
     )
 
 
 def is_selected(manifest: Mapping[str, Any], obj: Pod | Maker) -> bool:
-    """Whether the system of this manifest, as on the wire, means the pod, or a StatefulSet's pods, whether or
-    not it may."""
+    """Returns whether the system with this raw manifest selects the pod, or the StatefulSet's pods.
+
+    It does not check whether the lab may touch them.
+    """
     if manifest["metadata"].get("namespace") != obj["metadata"].get("namespace"):
         return False
     pod = obj["spec"]["template"] if obj["kind"] == "StatefulSet" else obj
@@ -170,15 +176,15 @@ def is_selected(manifest: Mapping[str, Any], obj: Pod | Maker) -> bool:
 
 
 def is_serving(pod: Pod) -> bool:
-    """Whether a Service that selects the pod sends it traffic."""
+    """Returns whether a Service that selects the pod sends it traffic."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
     return not _is_over(pod) and any(
-        each["type"] == "Ready" and each["status"] == "True" for each in conditions
+        condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions
     )
 
 
 def _made_by(maker: Maker) -> list[Pod]:
-    """Its pods, according to the StatefulSet."""
+    """Returns minimal manifests of the pods that a StatefulSet should have."""
     if is_terminating(maker):
         return []
     spec, template = maker["spec"], maker["spec"]["template"]
@@ -194,6 +200,9 @@ def _made_by(maker: Maker) -> list[Pod]:
 
 
 def _check(pod: Pod) -> None:
+    """Raises Unsuitable for a pod on the host's network, of one of the lab's systems, or with too long a
+    name.
+    """
     name, labels = pod["metadata"]["name"], _labels(pod)
     if (pod.get("spec") or {}).get("hostNetwork"):
         raise Unsuitable(
@@ -225,8 +234,10 @@ def _labels(pod: Pod) -> Mapping[str, str]:
 
 def _external_pod(pod: Pod, port: int) -> ExternalPod:
     status = pod.get("status") or {}
-    ports = [port for each in containers_of(pod) for port in each.get("ports") or ()]
-    # Other containers may run beside it and restart independently.
+    ports: list[Mapping[str, Any]] = []
+    for container in containers_of(pod):
+        ports += container.get("ports") or ()
+    # Other containers may run beside the serving one, and restart independently.
     serving = _store_container(pod, port) if port else serving_container(pod)
     started_at = _started_at(container_status(pod, serving))
     if started_at and not port:
@@ -240,8 +251,10 @@ def _external_pod(pod: Pod, port: int) -> ExternalPod:
         started_at=started_at,
         ready=is_serving(pod),
         ports=tuple(
-            f"{each['containerPort']} ({each['name']})" if each.get("name") else str(each["containerPort"])
-            for each in ports
+            f"{declared['containerPort']} ({declared['name']})"
+            if declared.get("name")
+            else str(declared["containerPort"])
+            for declared in ports
         ),
         workload=workload_of(pod),
         image=container_spec(pod, serving).get("image", ""),
@@ -250,10 +263,16 @@ def _external_pod(pod: Pod, port: int) -> ExternalPod:
 
 
 def _store_container(pod: Pod, port: int) -> str:
-    """Where no port shows it, a Sentinel or a backup in the store's image may come before the store."""
+    """Returns the name of the container that runs the store.
+
+    If no declared port identifies it, the commands decide: a Sentinel or a backup in the store's image may
+    come first in the pod.
+    """
     likeliest = container_spec(pod, serving_container(pod, client=ClientPort(port)))
-    alike = [each for each in containers_of(pod) if each.get("image") == likeliest.get("image")]
-    candidates = [] if likeliest.get("ports") else [likeliest, *alike]
+    same_image = [
+        container for container in containers_of(pod) if container.get("image") == likeliest.get("image")
+    ]
+    candidates = [] if likeliest.get("ports") else [likeliest, *same_image]
     return str(next(filter(starts_a_server, candidates), likeliest).get("name", ""))
 
 

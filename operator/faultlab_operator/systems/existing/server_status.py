@@ -11,16 +11,16 @@ class Login(NamedTuple):
 
 
 class Shard(NamedTuple):
-    """A member's place in a store with several shards, as that member sees it."""
+    """A member's shard in a store with several shards, as that member sees it."""
 
     name: str | None
-    """None for a member that has no share of the keys."""
+    """The shard's name; None for a member that has no share of the keys."""
     total: int
     """The number of shards."""
 
 
 class ServerStatus(NamedTuple):
-    """One server's answer; `role` uses the server's own terms."""
+    """What one server reports about itself. `role` uses the server's own terms."""
 
     program: str
     """`redis`, `valkey`, `etcd` or `postgres`."""

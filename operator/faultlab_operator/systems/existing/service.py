@@ -26,7 +26,7 @@ class PodStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
 
 
 class PodReader:
-    """Takes the place of a `StatusPoller`: a member's status is its pod's."""
+    """A substitute for `StatusPoller` that takes each member's status from its pod, and sends nothing."""
 
     def __init__(self, spec: ExistingSystemSpec) -> None:
         self.pods: Mapping[str, ExternalPod] = {}
@@ -37,7 +37,7 @@ class PodReader:
         """Admits every pod: a database or a cache does not speak the Service's protocol."""
 
     async def fetch_status(self, name: str, _address: str) -> MemberStatus:
-        """Raises MemberUnreachable while the pod's default container does not run."""
+        """Returns the status of the member's pod. Raises MemberUnreachable while it does not run."""
         pod = self.pods.get(name)
         if pod is None or not (pod.ready or pod.started_at):
             raise MemberUnreachable(f"{name} does not run")
@@ -49,10 +49,11 @@ class PodReader:
 async def check_service(
     kube: KubeClient, namespace: str, wanted: ServiceReference, watched: Sequence[Pod]
 ) -> set[str]:
-    """Raises Unsuitable unless the Service exists, has the port and has a ready pod behind it. The pods are
-    listed only if none of the `watched` ones will do, since this runs at every change of any member.
+    """Checks the Service, and returns the names of the watched pods behind it if it has session affinity.
 
-    Returns the watched pods behind it if it keeps each client on one pod, else none.
+    Without affinity the result is empty. Raises Unsuitable unless the Service exists, has the port, and has a
+    ready pod behind it. Pods are listed only if none of the `watched` ones will do, since this runs at every
+    change of any member.
     """
     try:
         service = await kube.get("Service", namespace, wanted.name)
@@ -83,7 +84,15 @@ async def check_service(
 
 
 def _port(spec: Mapping[str, Any], wanted: ServiceReference) -> Mapping[str, Any]:
-    ports = {each["port"]: each for each in spec.get("ports") or () if each.get("protocol", "TCP") == "TCP"}
+    """Returns the Service's entry for the referenced port; empty if a headless Service needs none.
+
+    Raises Unsuitable if the port does not lead to the pods.
+    """
+    ports = {
+        declared["port"]: declared
+        for declared in spec.get("ports") or ()
+        if declared.get("protocol", "TCP") == "TCP"
+    }
     headless = spec.get("clusterIP") == "None"
     if wanted.port in ports:
         target = ports[wanted.port].get("targetPort") or wanted.port
@@ -94,7 +103,9 @@ def _port(spec: Mapping[str, Any], wanted: ServiceReference) -> Mapping[str, Any
                 f"write {target} in spec.service.port",
             )
         return dict(ports[wanted.port])
-    if headless and (not ports or any(each.get("targetPort") == wanted.port for each in ports.values())):
+    if headless and (
+        not ports or any(declared.get("targetPort") == wanted.port for declared in ports.values())
+    ):
         return {}  # Its name resolves to the pods' own addresses.
     advice = f"write {' or '.join(map(str, ports))} in spec.service.port" if ports else "add it there"
     raise Unsuitable("NoSuchPort", f"Service {wanted.name} has no TCP port {wanted.port}: {advice}")
@@ -103,19 +114,23 @@ def _port(spec: Mapping[str, Any], wanted: ServiceReference) -> Mapping[str, Any
 def _check_endpoints(
     wanted: ServiceReference, selector: Mapping[str, str], port: Mapping[str, Any], pods: Sequence[Pod]
 ) -> None:
+    """Raises Unsuitable unless one of the pods is a ready endpoint of the Service's port."""
     labels = ",".join(f"{key}={value}" for key, value in selector.items())
     ready = [pod for pod in pods if is_serving(pod)]
     target = port.get("targetPort")
     if not pods:
-        why = f"no pod has the labels {labels}, which it selects"
+        cause = f"no pod has the labels {labels}, which it selects"
     elif not ready:
-        why = f"no pod with the labels {labels} is Ready"
+        cause = f"no pod with the labels {labels} is Ready"
     elif isinstance(target, str) and not any(target in _port_names(pod) for pod in ready):
-        why = f"its targetPort is {target}, and no Ready pod has a port of that name"
+        cause = f"its targetPort is {target}, and no Ready pod has a port of that name"
     else:
         return
-    raise Unsuitable(NO_ENDPOINTS, f"Service {wanted.name} has no ready endpoints: {why}")
+    raise Unsuitable(NO_ENDPOINTS, f"Service {wanted.name} has no ready endpoints: {cause}")
 
 
 def _port_names(pod: Pod) -> set[str | None]:
-    return {port.get("name") for each in containers_of(pod) for port in each.get("ports") or ()}
+    names: set[str | None] = set()
+    for container in containers_of(pod):
+        names.update(port.get("name") for port in container.get("ports") or ())
+    return names

@@ -1,4 +1,4 @@
-"""An ExistingSystem's status from what was observed: pure functions."""
+"""Builds an ExistingSystem's status from what was observed. Pure."""
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
@@ -34,20 +34,23 @@ MOST_NAMED: Final = 8
 
 def refused(system: ExistingSystem, problem: Unsuitable, now: datetime) -> ExistingSystemStatus:
     """Builds the status of a system that has no members the lab may touch."""
-    because = (problem.reason, str(problem))
+    cause = (problem.reason, str(problem))
     accepted: bool | None = False
     if problem.reason == TERMINATING:
         accepted = True
     elif problem.reason == NOTHING_SELECTED and _pods_may_come(system, now):
         accepted = None
-    values = {ACCEPTED: (accepted, *because), "Ready": (False, *because)}
+    values = {ACCEPTED: (accepted, *cause), "Ready": (False, *cause)}
     return ExistingSystemStatus(
         observed_generation=system.metadata.generation, conditions=_conditions(system, values, now)
     )
 
 
 def _pods_may_come(system: ExistingSystem, now: datetime) -> bool:
-    """Pods come slightly after a resource that is applied with them, and after the pods that they replace."""
+    """Returns whether it is too early to complain that no pod is selected.
+
+    Pods appear slightly after a resource that is applied with them, and after the pods that they replace.
+    """
     before = _condition(system.status)
     if before is None or before.status == "False":
         return _is_new(system.metadata.creation_timestamp, now)
@@ -61,17 +64,20 @@ def observed(
     problems: Mapping[str, Unsuitable],
     now: datetime,
 ) -> ExistingSystemStatus:
-    """Builds the status from the members; `problems` belong to those that are not followed yet."""
+    """Builds a store's status from its members.
+
+    `problems` belong to the members that are not followed yet.
+    """
     members = [_member(pod, views.get(pod.name)) for pod in pods]
     statuses = [view.status for view in views.values() if isinstance(view.status, ExternalStatus)]
-    shards = max((each.shards for each in statuses if each.shards is not None), default=None)
+    shards = max((status.shards for status in statuses if status.shards is not None), default=None)
     leader = who_leads(views) if shards is None else None
-    serves = _serve(members, leader) if shards is None else _serve_shards(members, shards)
+    ready = _serve(members, leader) if shards is None else _serve_shards(members, shards)
     if system.spec.speaks == SPEAKS and all(member.ready for member in members):
         # Only a load can tell who leads, and it waits for this condition.
-        serves = (True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready")
-    if not serves[0] and (cause := _first_problem(pods)):
-        serves = (False, serves[1], f"{serves[2]}; {cause}")
+        ready = (True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready")
+    if not ready[0] and (cause := _first_problem(pods)):
+        ready = (False, ready[1], f"{ready[2]}; {cause}")
     terms = {member.name: member.term for member in members if member.term is not None}
     accepted = _accepted(system, pods, problems, now)
     return ExistingSystemStatus(
@@ -80,7 +86,7 @@ def observed(
             system,
             {
                 ACCEPTED: accepted,
-                "Ready": serves if accepted[0] else (False, *accepted[1:]),
+                "Ready": ready if accepted[0] else (False, *accepted[1:]),
             },
             now,
         ),
@@ -110,8 +116,8 @@ def behind_service(
         )
         for pod in pods
     ]
-    waiting = [member.name for member in members if not member.ready]
-    count = f"{len(members) - len(waiting)} of {len(members)}"
+    not_ready = [member.name for member in members if not member.ready]
+    count = f"{len(members) - len(not_ready)} of {len(members)}"
     accepted: tuple[bool | None, str, str] = (True, "MembersAccepted", "the selected pods may be tested")
     ready: ConditionValue = (
         True,
@@ -123,43 +129,46 @@ def behind_service(
     if problem is not None and problem.reason != NO_ENDPOINTS:
         early = problem.reason == NO_SERVICE and _is_new(system.metadata.creation_timestamp, now)
         accepted = (None if early else False, problem.reason, str(problem))
-    elif waiting:
-        message = f"not ready: {_some(waiting)}; {_first_problem(pods)}"
+    elif not_ready:
+        message = f"not ready: {_some(not_ready)}; {_first_problem(pods)}"
         ready = (False, "MembersNotReady", message.removesuffix("; "))
     return ExistingSystemStatus(
         observed_generation=system.metadata.generation,
         conditions=_conditions(system, {ACCEPTED: accepted, "Ready": ready}, now),
-        ready_members=f"{len(members) - len(waiting)}/{len(members)}",
+        ready_members=f"{len(members) - len(not_ready)}/{len(members)}",
         members=members,
     )
 
 
 def status_events(before: ExistingSystemStatus, after: ExistingSystemStatus) -> list[Announcement]:
     """Returns the Events for a status change: a problem, its recovery, or a new leader."""
-    found = []
+    events: list[Announcement] = []
     old, new = _condition(before), _condition(after)
     if new is not None and (old is None or (old.status, old.message) != (new.status, new.message)):
         if new.status == "False":
-            found.append(Announcement("Warning", new.reason, new.message))
+            events.append(Announcement("Warning", new.reason, new.message))
         elif new.status == "True" and (old is None or old.status != "True"):
-            found.append(Announcement("Normal", new.reason, new.message))
+            events.append(Announcement("Normal", new.reason, new.message))
     if after.leader is not None and after.leader != before.leader:
         term = "" if after.term is None else f" term {after.term}"
-        found.append(Announcement("Normal", "LeaderElected", f"{after.leader} leads{term}"))
-    return found
+        events.append(Announcement("Normal", "LeaderElected", f"{after.leader} leads{term}"))
+    return events
 
 
 def _condition(status: ExistingSystemStatus) -> Condition | None:
-    return next((each for each in status.conditions if each.type == ACCEPTED), None)
+    return next((condition for condition in status.conditions if condition.type == ACCEPTED), None)
 
 
 def _accepted(
     system: ExistingSystem, pods: Sequence[ExternalPod], problems: Mapping[str, Unsuitable], now: datetime
 ) -> tuple[bool | None, str, str]:
-    """Computes the Accepted condition; a problem with a pod that passes its probes needs the user."""
-    well = {pod.name for pod in pods if pod.ready and not _is_new(pod.started_at, now)}
-    for name in sorted(problems, key=lambda name: name not in well):
-        return False if name in well else None, problems[name].reason, str(problems[name])
+    """Returns the Accepted condition.
+
+    It is False only for a problem of a healthy pod, which needs the user.
+    """
+    healthy = {pod.name for pod in pods if pod.ready and not _is_new(pod.started_at, now)}
+    for name in sorted(problems, key=lambda name: name not in healthy):
+        return False if name in healthy else None, problems[name].reason, str(problems[name])
     if system.spec.speaks == SPEAKS:
         return True, "MembersAccepted", "the selected pods may be tested"
     return True, "MembersAccepted", f"{len(pods)} pods speak {system.spec.speaks}, and may be tested"
@@ -170,9 +179,9 @@ def _is_new(since: str | None, now: datetime) -> bool:
 
 
 def _serve(members: Sequence[ExternalMemberStatus], leader: str | None) -> ConditionValue:
-    waiting = [member.name for member in members if not member.ready]
-    if waiting:
-        return False, "MembersNotReady", f"not ready: {_some(waiting)}"
+    not_ready = [member.name for member in members if not member.ready]
+    if not_ready:
+        return False, "MembersNotReady", f"not ready: {_some(not_ready)}"
     if leader is None:
         return False, "NoLeader", "all members are ready, but none leads"
     others = [f"{member.name} follows {member.leader}" for member in members if member.leader != leader]
@@ -182,32 +191,38 @@ def _serve(members: Sequence[ExternalMemberStatus], leader: str | None) -> Condi
 
 
 def _serve_shards(members: Sequence[ExternalMemberStatus], shards: int) -> ConditionValue:
-    if waiting := [member.name for member in members if not member.ready]:
-        why = "a member is ready once it has its data and every slot has a primary that answers"
-        return False, "MembersNotReady", f"not ready: {_some(waiting)}; {why}"
-    parts = sorted({member.part for member in members if member.part}, key=lambda part: (len(part), part))
-    if len(parts) < shards:
+    if not_ready := [member.name for member in members if not member.ready]:
+        explanation = "a member is ready once it has its data and every slot has a primary that answers"
+        return False, "MembersNotReady", f"not ready: {_some(not_ready)}; {explanation}"
+    shard_names = sorted(
+        {member.part for member in members if member.part}, key=lambda shard: (len(shard), shard)
+    )
+    if len(shard_names) < shards:
         return (
             False,
             "ShardsMissing",
-            f"the cluster has {shards} shards, and the selected pods have {len(parts)}: write a selector "
-            "that matches all of its pods",
+            f"the cluster has {shards} shards, and the selected pods have {len(shard_names)}: write a "
+            "selector that matches all of its pods",
         )
-    led = []
-    for part in parts:
-        leaders = {member.leader for member in members if member.part == part}
+    leader_clauses: list[str] = []
+    for shard in shard_names:
+        leaders = {member.leader for member in members if member.part == shard}
         if len(leaders) > 1 or None in leaders:
-            return False, "LeaderNotAgreed", f"the members of {part} do not follow one primary among them"
-        led.append(f"{leaders.pop()} leads {part}")
-    return True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready; {_some(led)}"
+            return False, "LeaderNotAgreed", f"the members of {shard} do not follow one primary among them"
+        leader_clauses.append(f"{leaders.pop()} leads {shard}")
+    return (
+        True,
+        "AllMembersReady",
+        f"{len(members)} of {len(members)} members are ready; {_some(leader_clauses)}",
+    )
 
 
 def _member(pod: ExternalPod, view: MemberView | None) -> ExternalMemberStatus:
     status = None if view is None or not view.reachable else view.status
     if status is None:
-        part = view.status.shard if view is not None and view.status is not None else None
+        shard = view.status.shard if view is not None and view.status is not None else None
         return ExternalMemberStatus(
-            name=pod.name, address=pod.address, part=part, workload=_workload(pod), reachable=False
+            name=pod.name, address=pod.address, part=shard, workload=_workload(pod), reachable=False
         )
     return ExternalMemberStatus(
         name=pod.name,
@@ -244,9 +259,14 @@ def _conditions(
         conditions = set_condition(
             conditions, kind, status, reason, message, generation=system.metadata.generation, now=now
         )
-    # A run's timeout for a problem counts from this time, which an earlier problem must not use up.
+    # A run's timeout for a problem counts from the transition time, so a new reason must reset that time.
     before = _condition(system.status)
-    for each in conditions:
-        if each.type == ACCEPTED and each.status != "True" and before and before.reason != each.reason:
-            each.last_transition_time = rfc3339(now)
+    for condition in conditions:
+        if (
+            condition.type == ACCEPTED
+            and condition.status != "True"
+            and before
+            and before.reason != condition.reason
+        ):
+            condition.last_transition_time = rfc3339(now)
     return conditions

@@ -13,7 +13,10 @@ _ALERT_S: Final = 1.0
 
 
 class Trust:
-    """A CA, and the name that the servers' certificates must have; without one, their pod's address."""
+    """A CA, and the name that the servers' certificates must have.
+
+    Without a name, it is their pod's address.
+    """
 
     def __init__(self, ca: str, server_name: str | None) -> None:
         """`ca` is PEM. Raises ssl.SSLError or ValueError if it holds no certificate."""
@@ -29,11 +32,11 @@ def connect_options(trust: Trust | None, address: str) -> dict[str, Any]:
 
 
 def wrong_name(at: str, trust: Trust) -> Unsuitable:
-    lacks = trust.server_name or "its pod's address, at which the lab connects"
+    expected_name = trust.server_name or "its pod's address, at which the lab connects"
     return Unsuitable(
         "CertificateName",
-        f"{at} has a certificate that is not valid for {lacks}: write a name that every member's certificate "
-        "has in spec.tls.serverName",
+        f"{at} has a certificate that is not valid for {expected_name}: write a name that every member's "
+        "certificate has in spec.tls.serverName",
     )
 
 
@@ -58,9 +61,10 @@ def not_offered(at: str) -> Unsuitable:
 
 
 async def check_refusal(at: str, trust: Trust, address: str, port: int) -> None:
-    """Raises Unsuitable if the server ends a silent session with an alert.
+    """Connects without sending anything, and raises Unsuitable if the server ends the session with an alert.
 
-    In TLS 1.3 it refuses a client after the handshake, and a client that writes first may see only a reset.
+    In TLS 1.3 a server refuses a client after the handshake, and a client that writes first may see only a
+    reset.
     """
     try:
         async with asyncio.timeout(_ALERT_S):
@@ -73,7 +77,7 @@ async def check_refusal(at: str, trust: Trust, address: str, port: int) -> None:
 
 
 def problem_of(at: str, trust: Trust | None, error: BaseException) -> Unsuitable | None:
-    """Explains a failed connection if TLS is why it failed."""
+    """Returns an Unsuitable with advice if a certificate is why the connection failed, and otherwise None."""
     cause: BaseException | None = error
     while cause is not None and type(cause) not in (ssl.SSLError, ssl.SSLCertVerificationError):
         cause = cause.__cause__

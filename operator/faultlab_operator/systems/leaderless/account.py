@@ -1,4 +1,4 @@
-"""A QuorumStore's part of a report: why reads and writes fared as they did, and what the repairs moved."""
+"""A QuorumStore's section of a report: why reads and writes fared as they did, and what was repaired."""
 
 from bisect import bisect_right
 from collections import Counter, defaultdict
@@ -18,11 +18,14 @@ from faultlab_operator.systems.leaderless.tables import tables, tally_of
 from faultlab_operator.systems.replicas import is_about, partition_remark, siblings
 
 _FROZEN_NS: Final = NS_PER_S
-"""If no write took effect for so long at the end, that is worth a sentence."""
+"""If no write took effect for this long at the end of the load, the report says so."""
 
 
 def account(run: SystemRun) -> ReportSection:
-    """The remarks are the first two sentences that apply; those that explain damage come first."""
+    """Returns the report's section.
+
+    Its headline is the first two sentences, led by those that explain damage.
+    """
     spec, tally = QuorumStoreSpec.model_validate(run.settings), tally_of(run)
     overruled, concurrent, repairs = overruled_writes(run.operations), siblings(run), _Repaired(run)
     story = (
@@ -32,7 +35,7 @@ def account(run: SystemRun) -> ReportSection:
         *concurrent.remarks,
         *partition_remark(run),
     )
-    # Without hints it is the trees that repair, and not merely what the hints have left over.
+    # Without hints the Merkle trees do all the repairs, and not merely those that the hints have left.
     by_trees = [] if spec.hints else [sentence.text for sentence in repairs.by_trees()]
     quorums = list(_quorums(run, spec, any_stale=tally.stale_reads > 0))
     figures = [*concurrent.figures, *repairs.figures(spec)]
@@ -62,7 +65,10 @@ def _dropped_on_arrival(overruled: Overruled) -> Iterator[str]:
 
 
 def _expired_tombstones(run: SystemRun, spec: QuorumStoreSpec) -> Iterator[str]:
-    """A read that is merely stale can return a deleted value too, so this needs one that came late enough."""
+    """Yields a sentence if a deleted value came back after its tombstone had expired.
+
+    A read that is merely stale can return a deleted value too, so only a read that came late enough counts.
+    """
     remembered_ns = round(spec.tombstones.ms * NS_PER_MS)
     _, pairs = resurrections(run)
     if any(read.start - delete.start > remembered_ns for delete, read in pairs):
@@ -91,7 +97,7 @@ def _failed_writes_were_read(run: SystemRun) -> Iterator[str]:
 
 
 def _quorums(run: SystemRun, spec: QuorumStoreSpec, *, any_stale: bool) -> Iterator[str]:
-    """The trade between latency and freshness, where stale reads or degraded links make it show."""
+    """Yields a sentence on the trade between latency and freshness, if stale reads or slow links show it."""
     overlap = spec.write_quorum + spec.read_quorum > spec.copies
     waits = (
         f"A write waits for {spec.write_quorum} of the {spec.copies} copies and a read for {spec.read_quorum}"
@@ -100,7 +106,12 @@ def _quorums(run: SystemRun, spec: QuorumStoreSpec, *, any_stale: bool) -> Itera
         yield f"{waits}: that is fast, but a read can miss the latest write."
     elif any_stale and spec.sloppy:
         yield "Substitutes count towards a sloppy quorum, so a read can miss a write although W+R>N."
-    elif overlap and not any_stale and spec.copies > 1 and any(f.degraded_edges for f in run.fault_records):
+    elif (
+        overlap
+        and not any_stale
+        and spec.copies > 1
+        and any(fault.degraded_edges for fault in run.fault_records)
+    ):
         yield f"{waits}: the two always share a copy, at the price of a round trip."
 
 
@@ -110,7 +121,7 @@ class _Repaired:
     def __init__(self, run: SystemRun) -> None:
         self._total: Counter[str] = Counter()
         self._times: dict[str, list[int]] = defaultdict(list)
-        # Members go on comparing trees until they are deleted, so the count needs an end of its own.
+        # Members keep comparing trees until they are deleted, so counting stops at the last operation.
         end_ns = run.operations[-1].start if run.operations else 0
         for event, repairs in with_facts(run.events, Repairs):
             if event.time_ns is not None and event.time_ns <= end_ns:
@@ -136,7 +147,9 @@ class _Repaired:
             )
 
     def figures(self, spec: QuorumStoreSpec) -> Iterator[Figure]:
-        """Only of the repair that the store relies on: others would push its latencies off the tiles."""
+        """Yields figures only for the repair that the store relies on: more would push the latencies off the
+        tiles.
+        """
         if spec.sloppy:
             yield Figure("hintsDelivered", "Hints delivered", self._total["hints"])
         if not spec.hints and spec.anti_entropy.ms:

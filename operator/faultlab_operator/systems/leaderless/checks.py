@@ -17,13 +17,20 @@ Pair = tuple[Operation, Operation]
 def _search(
     run: SystemRun, find: Callable[[Sequence[Operation]], tuple[int, list[Pair]]]
 ) -> tuple[int, list[Pair]]:
-    parts = map_keys(find, run.operations, "comparing reads")
-    pairs = sorted((pair for _, found in parts for pair in found), key=lambda pair: pair[1].start)
-    return sum(checked for checked, _ in parts), pairs
+    """Runs `find` on groups of whole keys, and returns the total of checked reads and all contradictions."""
+    results = map_keys(find, run.operations, "comparing reads")
+    pairs: list[Pair] = []
+    for _, chunk_pairs in results:
+        pairs += chunk_pairs
+    pairs.sort(key=lambda pair: pair[1].start)
+    return sum(checked for checked, _ in results), pairs
 
 
 def _regressions(operations: Sequence[Operation]) -> tuple[int, list[Pair]]:
-    """A read without a version found nothing: the oldest state, unless a tombstone may have expired."""
+    """Returns the number of reads compared, and an (earlier read, later read) pair for each that went back.
+
+    A read without a version found nothing. That is the oldest state, unless a tombstone may have expired.
+    """
     versioned = {op.key for op in operations if op.version is not None}
     never_deleted = versioned - {op.key for op in operations if op.f == "delete"}
     reads = [
@@ -33,7 +40,7 @@ def _regressions(operations: Sequence[Operation]) -> tuple[int, list[Pair]]:
     ]
     unfinished = sorted(reads, key=lambda read: read.end or 0, reverse=True)
     newest: dict[str | None, Operation] = {}
-    pairs = []
+    pairs: list[Pair] = []
     for read in sorted(reads, key=lambda read: read.start):
         while (unfinished[-1].end or 0) < read.start:
             done = unfinished.pop()
@@ -45,7 +52,7 @@ def _regressions(operations: Sequence[Operation]) -> tuple[int, list[Pair]]:
 
 
 def regressions(run: SystemRun) -> tuple[int, list[Pair]]:
-    """Returns the number of reads compared, and each that went back after the newer read before it."""
+    """Returns the number of reads compared, and an (earlier, later) pair for each read that went back."""
     return _search(run, _regressions)
 
 
@@ -84,12 +91,17 @@ def _resurrections(operations: Sequence[Operation]) -> tuple[int, list[Pair]]:
 
 
 def resurrections(run: SystemRun) -> tuple[int, list[Pair]]:
-    """Returns the number of reads of deleted keys, and each that showed an old value after its delete."""
+    """Returns the number of reads of deleted keys, and a (delete, read) pair for each old value that
+    returned.
+    """
     return _search(run, _resurrections)
 
 
 def deletes_kept(run: SystemRun) -> CheckOutcome:
-    """Counts keys. The damage begins with the delete that a copy missed, not with the read that shows it."""
+    """Reports the deleted keys that came back.
+
+    The damage is dated by the delete, not by the read that shows it.
+    """
     checked, pairs = resurrections(run)
     undone: dict[str | None, int] = {}
     for delete, _ in pairs:

@@ -1,4 +1,4 @@
-"""How the lab's page draws a QuorumStore."""
+"""How the web UI draws a QuorumStore."""
 
 from typing import Final
 

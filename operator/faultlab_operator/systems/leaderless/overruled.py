@@ -1,4 +1,4 @@
-"""Finds the writes that last-writer-wins acknowledged and dropped at once, because of another's clock."""
+"""Finds the writes that last-writer-wins acknowledged but dropped, because another clock was ahead."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -11,9 +11,9 @@ class Overruled(NamedTuple):
     """Acknowledged writes with a lower timestamp than a write that had ended before they began."""
 
     writes: list[Operation]
-    """Ordered by start."""
+    """The overruled writes, ordered by start."""
     last_effective_ns: int
-    """The start of the last acknowledged write that is not one of them."""
+    """The start of the last acknowledged write that was not overruled."""
 
     @property
     def starts_ns(self) -> list[int]:
@@ -21,10 +21,13 @@ class Overruled(NamedTuple):
 
 
 def overruled_writes(operations: Sequence[Operation]) -> Overruled:
-    """Finds none with vector clocks, whose replies have no timestamp."""
-    parts = map_keys(_of_whole_keys, operations, "comparing timestamps")
-    writes = sorted((write for part in parts for write in part.writes), key=lambda write: write.start)
-    return Overruled(writes, max((part.last_effective_ns for part in parts), default=0))
+    """Returns the overruled writes. There are none with vector clocks, whose replies have no timestamp."""
+    results = map_keys(_of_whole_keys, operations, "comparing timestamps")
+    writes: list[Operation] = []
+    for result in results:
+        writes += result.writes
+    writes.sort(key=lambda write: write.start)
+    return Overruled(writes, max((result.last_effective_ns for result in results), default=0))
 
 
 def _of_whole_keys(operations: Sequence[Operation]) -> Overruled:

@@ -26,7 +26,7 @@ class Tally:
     """Histograms of the operations. For a yes-or-no question the values are True and False."""
 
     by_period: dict[tuple[str, str], Counter[int]] = field(default_factory=lambda: defaultdict(Counter))
-    """By period and subject."""
+    """A histogram for each period and subject, such as `write latency` or `stale`."""
     stale_by_age: dict[int, Counter[int]] = field(default_factory=lambda: defaultdict(Counter))
     """The reads during faults, by the time since their key's last write."""
     stale_reads: int = 0
@@ -34,11 +34,11 @@ class Tally:
 
 def tally_of(run: SystemRun) -> Tally:
     total = Tally()
-    for part in map_keys(partial(_tally, run), run.operations, "measuring staleness"):
-        total.stale_reads += part.stale_reads
-        for cell, counts in part.by_period.items():
+    for chunk in map_keys(partial(_tally, run), run.operations, "measuring staleness"):
+        total.stale_reads += chunk.stale_reads
+        for cell, counts in chunk.by_period.items():
             total.by_period[cell] += counts
-        for age, counts in part.stale_by_age.items():
+        for age, counts in chunk.stale_by_age.items():
             total.stale_by_age[age] += counts
     return total
 
@@ -48,15 +48,16 @@ def tables(run: SystemRun, tally: Tally) -> tuple[TableRecord, ...]:
 
 
 def _periods(run: SystemRun) -> list[tuple[int, str | None]]:
-    """Each moment at which a fault began or ended, with the kinds of fault that held from then on.
+    """Returns (start time, name) for each period that begins when a fault starts or ends.
 
-    The time after a fault's end is None, even if another goes on: a recovery would distort that one's row.
+    The name lists the kinds of fault that are active. After a fault's end it is None, even if another fault
+    goes on, because a recovery would distort that fault's row.
     """
     periods: dict[int, str | None] = {end: None for _, end in run.faults}
-    for moment, _ in run.faults:
+    for at_ns, _ in run.faults:
         faults = zip(run.faults, run.fault_records, strict=True)
-        kinds = [_in_words(fault.kind) for (start, end), fault in faults if start <= moment < end]
-        periods[moment] = names(list(dict.fromkeys(kinds))) if kinds else None
+        kinds = [_in_words(fault.kind) for (start, end), fault in faults if start <= at_ns < end]
+        periods[at_ns] = names(list(dict.fromkeys(kinds))) if kinds else None
     return sorted(periods.items())
 
 
@@ -81,9 +82,8 @@ def _tally(run: SystemRun, operations: Sequence[Operation]) -> Tally:
         tally.by_period[period, f"{kind} failed"][op.outcome != "ok"] += 1
         if op.outcome != "ok":
             continue
-        tally.by_period[period, f"{kind} latency"][
-            round(10 * ((op.completed or 0) - op.start) / NS_PER_MS)
-        ] += 1
+        latency_tenths_ms = round(10 * ((op.completed or 0) - op.start) / NS_PER_MS)
+        tally.by_period[period, f"{kind} latency"][latency_tenths_ms] += 1
         if op.is_write:
             continue
         tally.by_period[period, "stale"][op.index in stale] += 1
@@ -94,13 +94,16 @@ def _tally(run: SystemRun, operations: Sequence[Operation]) -> Tally:
 
 
 def _by_faults(run: SystemRun, tally: Tally) -> TableRecord:
-    seen = {period for period, _ in tally.by_period}
+    periods_with_data = {period for period, _ in tally.by_period}
     rows = []
     for period in dict.fromkeys([_BASELINE, *(name for _, name in _periods(run) if name)]):
-        if period in seen:
-            medians = [_median(tally.by_period[period, each]) for each in ("write latency", "read latency")]
+        if period in periods_with_data:
+            medians = [
+                _median(tally.by_period[period, subject]) for subject in ("write latency", "read latency")
+            ]
             shares = [
-                _share(tally.by_period[period, each]) for each in ("stale", "write failed", "read failed")
+                _share(tally.by_period[period, subject])
+                for subject in ("stale", "write failed", "read failed")
             ]
             rows.append((period, *medians, *shares))
     heads = ("during", "median write", "median read", "stale reads", "failed writes", "failed reads")
@@ -108,7 +111,10 @@ def _by_faults(run: SystemRun, tally: Tally) -> TableRecord:
 
 
 def _by_age(tally: Tally) -> TableRecord:
-    """The curve that PBS calls t-visibility; it has no rows if no read was stale."""
+    """Returns the share of stale reads by the time since the last write, which PBS calls t-visibility.
+
+    The table has no rows if no read was stale.
+    """
     rows = []
     if any(reads[True] for reads in tally.stale_by_age.values()):
         for age, reads in sorted(tally.stale_by_age.items()):

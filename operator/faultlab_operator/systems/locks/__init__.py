@@ -59,7 +59,10 @@ def _places(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
 def _histories(manifest: Mapping[str, Any]) -> tuple[str, ...]:
     """Returns all client pods, since each writes a history."""
     name = manifest["metadata"]["name"]
-    return tuple(pod for backend in _spec(manifest).backends for pod in locker_names(name, backend).values())
+    pods: list[str] = []
+    for backend in _spec(manifest).backends:
+        pods += locker_names(name, backend).values()
+    return tuple(pods)
 
 
 async def _programs(services: "Services", manifest: Mapping[str, Any]) -> set[str]:
@@ -116,9 +119,9 @@ SYSTEM: Final = System(
         roles=(HOLDER, CLIENTS, SERVER, GUARD),
         places=_places,
         parts=lambda manifest: tuple(backend.name for backend in _spec(manifest).backends),
-        voters=lambda _members, _spec: (),
+        voters=lambda _members, _raw_spec: (),
         images=lambda manifest: {
-            IMAGES[each.type] for each in _spec(manifest).backends if each.type in IMAGES
+            IMAGES[backend.type] for backend in _spec(manifest).backends if backend.type in IMAGES
         },
         programs=_programs,
     ),

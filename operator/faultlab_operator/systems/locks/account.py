@@ -78,51 +78,54 @@ WHY: Final = {
         "staleWriteAccepted",
     ): "etcd has a revision that could serve as a token, but this Lock drops it",
 }
+"""Why each expectation applies to each lock, by (lock, expectation)."""
 
 
 def account(run: SystemRun) -> ReportSection:
-    """A line of the table for each lock, and sentences about what went wrong."""
+    """Returns the report's section: a row for each lock, and sentences about what went wrong."""
     settings = LockComparisonSpec.model_validate(run.settings)
-    parts, incidents = list[PartRecord](), list[Incident]()
-    asked_for, general = list[Figure](), list[Figure]()
-    together, evidence = common_window(run.operations, run.parts), evidence_of(run.events)
+    rows, incidents = list[PartRecord](), list[Incident]()
+    expected_figures, general_figures = list[Figure](), list[Figure]()
+    common_span, evidence = common_window(run.operations, run.parts), evidence_of(run.events)
     for lock in run.parts:
         operations = [op for op in run.operations if op.key == lock]
         events = [event for event in run.events if backend_of(event) == lock]
-        holds = holds_of(operations)
-        waits = waits_of(operations, holds)
-        happened = _happened(holds, waits, events)
+        tenures = holds_of(operations)
+        waits = waits_of(operations, tenures)
+        description = _happened(tenures, waits, events)
         if not run.faults and settings.steps is None:
-            happened += _pace(operations, settings.clients, together)
-        parts.append(PartRecord(lock, *_expected(run.expect, lock, events), happened))
-        asked_for += _figures_asked_for(_asked(run.expect, lock), lock, events)
-        general += _general_figures(lock, holds, waits, with_faults=bool(run.faults))
-        broken = [*overlaps(holds, events, evidence), *late_writes(holds, events, evidence)]
-        incidents += broken or long_waits(lock, holds, waits, run.faults)
+            description += _pace(operations, settings.clients, common_span)
+        rows.append(PartRecord(lock, *_expected(run.expect, lock, events), description))
+        expected_figures += _figures_asked_for(_asked(run.expect, lock), lock, events)
+        general_figures += _general_figures(lock, tenures, waits, with_faults=bool(run.faults))
+        violations = [*overlaps(tenures, events, evidence), *late_writes(tenures, events, evidence)]
+        incidents += violations or long_waits(lock, tenures, waits, run.faults)
     incidents.sort()
     notes = [_LEASE] if incidents else []
-    if evidence and any(each.kind in (Kind.WRITE_ACCEPTED, Kind.WRITE_REFUSED) for each in incidents):
+    if evidence and any(incident.kind in (Kind.WRITE_ACCEPTED, Kind.WRITE_REFUSED) for incident in incidents):
         notes.append(_VALUES)
-    headline = [each.text for each in _most_important(incidents)]
+    headline = [incident.text for incident in _most_important(incidents)]
     measured = [] if settings.steps is None else measure_steps(run, settings.steps)
     if measured:
         remarks = list(step_remarks(measured))
         headline = [*remarks[:1], *headline, *remarks[1:]]
         notes += [*remarks, EXPLANATION]
-    # The same figure of all locks stands together, so that they can be compared.
-    general.sort(key=lambda figure: figure.unit != "ms")
+    # Keep the same figure of all locks together, so that they can be compared.
+    general_figures.sort(key=lambda figure: figure.unit != "ms")
     return ReportSection(
-        tuple(parts),
+        tuple(rows),
         tuple(notes),
         tables=(step_table(measured),) if measured else (),
-        timed=tuple(Sentence(each.time_ns, each.text) for each in incidents),
+        timed=tuple(Sentence(incident.time_ns, incident.text) for incident in incidents),
         headline=tuple(headline[:2]),
-        figures=(*asked_for, *step_figures(measured), *general),
+        figures=(*expected_figures, *step_figures(measured), *general_figures),
     )
 
 
 def _figures_asked_for(asked: Sequence[str], lock: str, events: Sequence[RunEvent]) -> Iterator[Figure]:
-    """What the scenario is about, even if it is zero: that is the result of a run that prevents it."""
+    """Yields the figures that the scenario expects, even if they are zero, as in a run that prevents an
+    anomaly.
+    """
     late = [write.accepted for _, write in with_facts(events, LateWrite)]
     if "mutualExclusionViolated" in asked:
         yield two_holders_figure(lock, sum(event.type == OVERLAP for event in events))
@@ -142,23 +145,25 @@ def _general_figures(
 
 
 def _most_important(incidents: Sequence[Incident]) -> list[Incident]:
-    """Two, in order of time; of different kinds where there are several, since the contrast is the lesson."""
-    firsts = {each.kind: each for each in reversed(incidents)}
-    ranked = sorted(incidents, key=lambda each: (each is not firsts[each.kind], each.kind))
+    """Returns up to two incidents in order of time, of different kinds if possible, to show the contrast."""
+    first_by_kind = {incident.kind: incident for incident in reversed(incidents)}
+    ranked = sorted(
+        incidents, key=lambda incident: (incident is not first_by_kind[incident.kind], incident.kind)
+    )
     return sorted(ranked[:2])
 
 
 def losses_noticed_late(run: SystemRun) -> Measurement:
-    """How many clients learned that they had lost the lock only when somebody else had got it."""
+    """Measures how many clients learned that they had lost the lock only after somebody else had got it."""
     lost, late, onsets_ns = 0, dict[str, int](), list[int]()
     for lock in run.parts:
         operations = [op for op in run.operations if op.key == lock]
-        holds = holds_of(operations)
+        tenures = holds_of(operations)
         for op in operations:
-            if op.f != LOST or op.value not in holds:
+            if op.f != LOST or op.value not in tenures:
                 continue
             lost += 1
-            if any(holds[op.value].from_ns < other.from_ns < op.start for other in holds.values()):
+            if any(tenures[op.value].from_ns < other.from_ns < op.start for other in tenures.values()):
                 late[lock] = late.get(lock, 0) + 1
                 onsets_ns.append(op.start)
     count = len(onsets_ns)
@@ -168,56 +173,59 @@ def losses_noticed_late(run: SystemRun) -> Measurement:
     if not late:
         in_time = f"{counted(lost, 'client')} lost the lock, and heard of it before anybody else got it"
         return Measurement(0.0, in_time, figures=figures)
-    which = ", ".join(f"{lock} {each}" for lock, each in late.items())
+    by_lock = ", ".join(f"{lock} {losses}" for lock, losses in late.items())
     clause = (
         f"{counted(count, 'client')} of {names(list(late))} noticed a lost lock only after another had got it"
     )
     return Measurement(
         float(count),
-        f"of {lost} lost holds, noticed only after a takeover ({which})",
+        f"of {lost} lost holds, noticed only after a takeover ({by_lock})",
         Damage(count, "count", clause, tuple(sorted(onsets_ns))),
         figures,
     )
 
 
 def _expected(expect: Sequence[Mapping[str, str]], lock: str, events: Sequence[RunEvent]) -> tuple[str, str]:
-    """Describes the scenario's expectation for this lock, and the reason for it. A changed setting may have
-    prevented an anomaly."""
-    came = {
+    """Returns (description, reason) of the scenario's expectation for this lock.
+
+    If a changed setting has prevented an expected anomaly, both texts say so.
+    """
+    occurred = {
         "mutualExclusionViolated": mutual_exclusion(events).violation is not None,
         "staleWriteAccepted": stale_writes_refused(events).violation is not None,
     }
     prevented = {
-        entry["anomaly"]: entry["preventedBy"]
-        for entry in expect
-        if entry.get("of") in (None, lock)
-        and entry.get("preventedBy")
-        and not came.get(entry.get("anomaly", ""), True)
+        expectation["anomaly"]: expectation["preventedBy"]
+        for expectation in expect
+        if expectation.get("of") in (None, lock)
+        and expectation.get("preventedBy")
+        and not occurred.get(expectation.get("anomaly", ""), True)
     }
-    asked = _asked(expect, lock)
+    expectations = _asked(expect, lock)
     reasons = (
-        f"prevented by {prevented[name]}" if name in prevented else WHY.get((lock, name)) for name in asked
+        f"prevented by {prevented[name]}" if name in prevented else WHY.get((lock, name))
+        for name in expectations
     )
-    expected = ", ".join((PREVENTED if name in prevented else EXPECTED)[name] for name in asked)
+    expected = ", ".join((PREVENTED if name in prevented else EXPECTED)[name] for name in expectations)
     return expected, next(filter(None, reasons), "")
 
 
 def _asked(expect: Sequence[Mapping[str, str]], lock: str) -> list[str]:
     """Returns the expectations for this lock, including mutual exclusion unless a violation is expected."""
-    own = [entry for entry in expect if entry.get("of") in (None, lock)]
-    names = {entry.get("check") or entry.get("anomaly") for entry in own}
+    for_this_lock = [expectation for expectation in expect if expectation.get("of") in (None, lock)]
+    names = {expectation.get("check") or expectation.get("anomaly") for expectation in for_this_lock}
     if "mutualExclusionViolated" not in names:
         names.add("mutualExclusion")
     return [name for name in EXPECTED if name in names]
 
 
 def _happened(holds: Mapping[str, Hold], waits: Sequence[Wait], events: Sequence[RunEvent]) -> str:
-    shared = sum(event.type == OVERLAP for event in events)
+    overlap_count = sum(event.type == OVERLAP for event in events)
     late = [write.accepted for _, write in with_facts(events, LateWrite)]
     accepted, refused = late.count(True), late.count(False)
     sentences = [
         counted(len(holds), "hold"),
-        f"{shared:,} while somebody else still held it" if shared else "",
+        f"{overlap_count:,} while somebody else still held it" if overlap_count else "",
         f"{counted(accepted, 'late write')} accepted" if accepted else "",
         f"{counted(refused, 'late write')} refused" if refused else "",
         f"available {100 * availability(holds, waits):.0f} % of the time",
@@ -227,11 +235,14 @@ def _happened(holds: Mapping[str, Hold], waits: Sequence[Wait], events: Sequence
 
 
 def _pace(operations: Sequence[Operation], clients: int, during: tuple[int, int]) -> str:
-    """Describes the lock's throughput, which is what remains to compare when nothing broke. Of clients that
-    do the same: the holder may not."""
-    pace = pace_of(of_clients(operations), clients, during)
-    if pace is None:
+    """Describes the lock's throughput, which is what remains to compare when nothing broke.
+
+    Only the competing clients count, because the holder's workload may differ.
+    """
+    throughput = pace_of(of_clients(operations), clients, during)
+    if throughput is None:
         return ""
-    waits = f"a wait of {milliseconds(pace.acquire_p50_ms)} (p50), {milliseconds(pace.acquire_p99_ms)} (p99)"
-    fairness = f", fairness {pace.fairness:.2f}" if clients > 1 else ""
-    return f"; {pace.holds_per_second:.0f} holds a second, {waits}{fairness}"
+    p50, p99 = milliseconds(throughput.acquire_p50_ms), milliseconds(throughput.acquire_p99_ms)
+    waits = f"a wait of {p50} (p50), {p99} (p99)"
+    fairness = f", fairness {throughput.fairness:.2f}" if clients > 1 else ""
+    return f"; {throughput.holds_per_second:.0f} holds a second, {waits}{fairness}"

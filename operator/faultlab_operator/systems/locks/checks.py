@@ -1,8 +1,9 @@
 """Checks a lock's invariants against the events of its critical section and the clients' histories. Pure.
 
-The guard takes no hold for longer than its client does, so two that it sees inside at once have the lock at
-once in the clients' history as well. The other way round there may be a hair between them: two had the lock
-at once, and one had left the section before the other entered. Then the answers differ.
+The guard never counts a tenure as longer than its client does. So if it sees two clients inside at once, they
+also hold the lock at once in the clients' history. The reverse need not be true: two clients may have held
+the lock at once, but one left the critical section just before the other entered. Then the two checks
+disagree.
 """
 
 from bisect import bisect_left
@@ -36,49 +37,59 @@ PROVES: Final = {
 
 
 def backend_of(event: RunEvent) -> str | None:
-    """The lock that a guard's event is about."""
-    about = facts_of(event, TwoHolders) or facts_of(event, LateWrite)
+    """Returns the name of the lock that a guard's event is about; None for any other event."""
+    facts = facts_of(event, TwoHolders) or facts_of(event, LateWrite)
     if evidence := facts_of(event, GuardEvidence):
-        about = evidence.overlap or evidence.late_write
-    return None if about is None else about.lock
+        facts = evidence.overlap or evidence.late_write
+    return None if facts is None else facts.lock
 
 
 def mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
-    """`Overlap`: somebody entered while another could still rely on its lease. `events` are of one lock."""
+    """Reports a violation if a client entered while another could still rely on its lease.
+
+    `events` are the guard's events for one lock.
+    """
     checked = sum(event.type in (OVERLAP, STALE_WRITE) for event in events)
-    began = [(event, two) for event, two in with_facts(events, TwoHolders) if event.type == OVERLAP]
-    if not began:
+    overlap_starts = [
+        (event, holders) for event, holders in with_facts(events, TwoHolders) if event.type == OVERLAP
+    ]
+    if not overlap_starts:
         return CheckOutcome(checked)
-    first, offending = began[0][1], [event for event, _ in began]
+    first, offending = overlap_starts[0][1], [event for event, _ in overlap_starts]
     lock = first.lock
     clause = f"{lock} had two holders at once"
-    if len(began) > 1:
-        clause += f" {times(len(began))}"
-    figures = [two_holders_figure(lock, len(began))]
-    longest_ns = _longest_overlap_ns(began, events)
+    if len(overlap_starts) > 1:
+        clause += f" {times(len(overlap_starts))}"
+    figures = [two_holders_figure(lock, len(overlap_starts))]
+    longest_ns = _longest_overlap_ns(overlap_starts, events)
     if longest_ns is not None:
-        clause += f"{', for up to' if len(began) > 1 else ' for'} {duration(longest_ns)}"
+        clause += f"{', for up to' if len(overlap_starts) > 1 else ' for'} {duration(longest_ns)}"
         label = f"Longest time with two holders ({lock})"
         figures.append(Figure(f"longestOverlap.{lock}", label, longest_ns / NS_PER_MS, "ms", harm=True))
     onsets_ns = sorted(event.time_ns for event in offending if event.time_ns is not None)
     message = (
-        f"{lock} had two holders at once, {times(len(began))}; first: {first.entered} entered while "
+        f"{lock} had two holders at once, {times(len(overlap_starts))}; first: {first.entered} entered while "
         f"{first.inside} was inside with a valid lease"
     )
-    damage = Damage(len(began), "count", clause, tuple(onsets_ns))
+    damage = Damage(len(overlap_starts), "count", clause, tuple(onsets_ns))
     return CheckOutcome(checked, Violation(message, offending, damage), tuple(figures))
 
 
 def _longest_overlap_ns(
     began: Sequence[tuple[RunEvent, TwoHolders]], events: Sequence[RunEvent]
 ) -> int | None:
-    """None unless the guard reported the end of every overlap, which older releases did not."""
+    """Returns the length of the longest overlap; None unless the guard reported the end of every overlap.
+
+    Older releases did not report the ends.
+    """
     ended = {
-        two: event.time_ns for event, two in with_facts(events, TwoHolders) if event.type == OVERLAP_ENDED
+        holders: event.time_ns
+        for event, holders in with_facts(events, TwoHolders)
+        if event.type == OVERLAP_ENDED
     }
     longest_ns = 0
-    for event, two in began:
-        end_ns = ended.get(two)
+    for event, holders in began:
+        end_ns = ended.get(holders)
         if end_ns is None or event.time_ns is None:
             return None
         longest_ns = max(longest_ns, end_ns - event.time_ns)
@@ -86,7 +97,10 @@ def _longest_overlap_ns(
 
 
 def stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
-    """`StaleWrite` that the register took which compares tokens. `events` are of one lock."""
+    """Reports a violation if the register that compares tokens accepted a former holder's write.
+
+    `events` are the guard's events for one lock.
+    """
     late = list(with_facts(events, LateWrite))
     if not late:
         return CheckOutcome(0)
@@ -99,9 +113,9 @@ def stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
         f"{lock} let an earlier holder write after a later one had entered, {times(len(accepted))}; first: "
         f"{first.writer} wrote after {first.latest} had entered"
     )
-    onsets_ns = []
+    onsets_ns: list[int] = []
     for event, write in accepted:
-        # A write is late from the moment its lease runs out, which may be long before it arrives.
+        # A write is late from the time its lease runs out, which may be long before it arrives.
         left_ms = evidence.get(write, GuardEvidence()).lease_left_ms or 0
         if event.time_ns is not None:
             onsets_ns.append(event.time_ns + min(0, left_ms) * NS_PER_MS)
@@ -112,34 +126,39 @@ def stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
 
 
 def held_in_turn(history: Sequence[Event], judge: Judge) -> CheckRecord:
-    """Whether the holds of one lock have an order, and their tokens with them."""
+    """Checks in the clients' history that one lock's tenures follow each other, with growing tokens."""
     events = [event for event in history if event.f in OF_LOCKS]
-    found = judge(events, "fenced-mutex")
-    if found.result == "fail":
-        found = _two_holders(events, judge) or found
-    if found.result == "unknown":
-        return msgspec.structs.replace(found, operations=0)
-    holds = sum(1 for event in history if event.f == "acquire" and event.type == "ok")
-    message = f"all {holds} holds came one after the other" if found.result == "pass" else found.message
-    return msgspec.structs.replace(found, operations=holds, message=message)
+    record = judge(events, "fenced-mutex")
+    if record.result == "fail":
+        record = _two_holders(events, judge) or record
+    if record.result == "unknown":
+        return msgspec.structs.replace(record, operations=0)
+    tenure_count = sum(1 for event in history if event.f == "acquire" and event.type == "ok")
+    message = (
+        f"all {tenure_count} holds came one after the other" if record.result == "pass" else record.message
+    )
+    return msgspec.structs.replace(record, operations=tenure_count, message=message)
 
 
 def _two_holders(events: Sequence[Event], judge: Judge) -> CheckRecord | None:
-    """The failure reduced to the first two holds that clash, if the checker rejects these two alone."""
+    """Returns the failure reduced to the first two overlapping tenures, if the checker rejects them alone."""
     operations = pair_events(events)
     pair = first_overlap(holds_of(operations))
     if pair is None:
         return None
-    values = [[hold.name, hold.token] for hold in pair]
-    own = [op for op in operations if op.result in values or op.value in values]
-    numbers = sorted(number for op in own for number in (op.index, op.completion) if number is not None)
-    found = judge([events[number - 1] for number in numbers], "fenced-mutex")
-    if found.result != "fail":
+    values = [[tenure.name, tenure.token] for tenure in pair]
+    numbers: list[int] = []
+    for op in operations:
+        if op.result in values or op.value in values:
+            numbers += [number for number in (op.index, op.completion) if number is not None]
+    numbers.sort()
+    record = judge([events[number - 1] for number in numbers], "fenced-mutex")
+    if record.result != "fail":
         return None
     return msgspec.structs.replace(
-        found,
+        record,
         message=f"{pair[1].name} got the lock while {pair[0].name} still held it",
-        evidence={**found.evidence, "holders": [_as_evidence(hold) for hold in pair]},
+        evidence={**record.evidence, "holders": [_as_evidence(tenure) for tenure in pair]},
     )
 
 
@@ -148,38 +167,38 @@ def _as_evidence(hold: Hold) -> dict[str, Any]:
 
 
 def late_writes_refused(history: Sequence[Event], _judge: Judge) -> CheckRecord:
-    """Whether the register that compares tokens took no write after a later hold had entered."""
+    """Checks in the clients' history that the register that compares tokens accepted no late write."""
     name = "staleWritesRefused"
     try:
         operations = pair_events([event for event in history if event.f in AT_THE_GUARD])
     except HistoryError as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"the history is not well formed: {error}")
     writes = Writes(operations)
-    # Refused is only who comes after a greater token.
+    # The register refuses a write only after it has seen a greater token, so every refused write was late.
     late = [write for write in writes.answered if writes.is_late(write) or not _is_taken(write)]
-    taken = [write for write in late if _is_taken(write)]
+    accepted = [write for write in late if _is_taken(write)]
     lower = lower_token(history)
     if lower is not None:
         message = f"the register that compares tokens has the write of {lower} after one with a greater token"
         return CheckRecord(name, "fail", max(1, len(late)), 0.0, message)
     unclear = [write for write in writes.answered if _is_taken(write) and writes.is_late(write) is None]
-    under_way = [write for write in writes.unanswered if writes.is_overtaken(write)]
-    if taken:
-        who = taken[0].value
-        return CheckRecord(name, "fail", len(late), 0.0, f"{who} wrote after a later holder had entered")
-    if unclear or under_way:
-        message = f"{(unclear or under_way)[0].value} wrote as a later holder entered"
+    in_flight = [write for write in writes.unanswered if writes.is_overtaken(write)]
+    if accepted:
+        writer = accepted[0].value
+        return CheckRecord(name, "fail", len(late), 0.0, f"{writer} wrote after a later holder had entered")
+    if unclear or in_flight:
+        message = f"{(unclear or in_flight)[0].value} wrote as a later holder entered"
         refused = f"{message}, and was refused for its old token"
-        return CheckRecord(name, "unknown", len(late) + len(unclear) + len(under_way), 0.0, refused)
-    times = "1 late write was" if len(late) == 1 else f"{len(late)} late writes were"
-    return CheckRecord(name, "pass", len(late), 0.0, f"{times} refused for an old token")
+        return CheckRecord(name, "unknown", len(late) + len(unclear) + len(in_flight), 0.0, refused)
+    count_text = "1 late write was" if len(late) == 1 else f"{len(late)} late writes were"
+    return CheckRecord(name, "pass", len(late), 0.0, f"{count_text} refused for an old token")
 
 
 class Writes:
     """The writes to the data that one lock protects, and the holders that had entered by then."""
 
     def __init__(self, operations: Sequence[Operation]) -> None:
-        """`operations`: what was done at the guard."""
+        """`operations` are the clients' `enter` and `guarded` operations at the guard."""
         entered = sorted((op for op in operations if op.f == "enter"), key=lambda op: op.start)
         self.answered = [op for op in operations if op.f == "guarded" and op.outcome == "ok"]
         self.unanswered = [op for op in operations if op.f == "guarded" and op.outcome == "info"]
@@ -189,26 +208,26 @@ class Writes:
         self._longest = max((op.end - op.start for op in entered if op.end is not None), default=0)
 
     def is_late(self, write: Operation) -> bool | None:
-        """Whether a later hold had entered before the write came; None where both came at the same time."""
-        own = self._of.get(write.value)
+        """Returns whether a later holder had entered before the write came; None if the order is unknown."""
+        own_entry = self._of.get(write.value)
         assert write.end is not None, "an answered write has an end"
-        if own is None or own.end is None:
+        if own_entry is None or own_entry.end is None:
             return None
         unclear = False
-        first = bisect_left(self._starts, own.start - self._longest)
+        first = bisect_left(self._starts, own_entry.start - self._longest)
         for other in self._entered[first : bisect_left(self._starts, write.end)]:
-            if other is own or (other.end is not None and other.end < own.start):
+            if other is own_entry or (other.end is not None and other.end < own_entry.start):
                 continue
-            if other.start > own.end and other.end is not None and other.end < write.start:
+            if other.start > own_entry.end and other.end is not None and other.end < write.start:
                 return True
             unclear = True
         return None if unclear else False
 
     def is_overtaken(self, write: Operation) -> bool:
-        """Whether a later hold entered while the write was still on its way."""
+        """Returns whether a later holder entered while the write was still on its way."""
         return any(entered.start > write.start for entered in self._entered)
 
 
 def _is_taken(write: Operation) -> bool:
-    """Whether the register that compares fencing tokens accepted the write."""
+    """Returns whether the register that compares fencing tokens accepted the write."""
     return isinstance(write.result, list) and bool(write.result[-1])

@@ -1,4 +1,4 @@
-"""LockComparison -> Service, servers, guard, dashboard, and then the clients' pods. Pure."""
+"""Builds a LockComparison's Service, servers, guard, dashboard and client pods. Pure."""
 
 from typing import Any, Final
 
@@ -39,7 +39,7 @@ from faultlab_operator.systems.locks.resource import Backend, LockComparison
 
 APP: Final = "locks"
 SERVER_USER: Final = 1000
-"""The images' own user is root, which the Pod Security level `restricted` forbids."""
+"""The uid of the servers. Their images run as root, which the Pod Security level `restricted` forbids."""
 
 
 def labels_of(comparison: LockComparison, component: str) -> dict[str, str]:
@@ -50,7 +50,7 @@ def labels_of(comparison: LockComparison, component: str) -> dict[str, str]:
 def server_children(
     comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
 ) -> list[Object]:
-    """Everything but the clients."""
+    """Returns all of a comparison's objects except those of the clients."""
     metadata, kind = comparison.metadata, comparison.kind_name
     selector = selector_labels(APP, "", metadata.name)
     del selector["app.kubernetes.io/component"]
@@ -60,7 +60,7 @@ def server_children(
     return [
         service,
         *_guard(comparison, image, pulls),
-        *(_servers(comparison, each) for each in comparison.spec.backends),
+        *(_servers(comparison, backend) for backend in comparison.spec.backends),
         *_dashboard(comparison, image, pulls),
     ]
 
@@ -68,16 +68,18 @@ def server_children(
 def client_children(
     comparison: LockComparison, image: str, pulls: PullPolicies = DEFAULT_PULLS
 ) -> list[Object]:
-    """A ConfigMap and a bare pod for the clients of each backend, and for its holder: one that died would
-    come back without its history."""
-    made = []
+    """Returns a ConfigMap and a Pod for each backend's clients, and for its holder.
+
+    The Pods have no controller, because a recreated pod would come back without its history.
+    """
+    children: list[Object] = []
     dashboard = f"{host(comparison, dashboard_pod_name(comparison.metadata.name))}:{PEER_PORT}"
     for backend in comparison.spec.backends:
         for role, pod in locker_names(comparison.metadata.name, backend).items():
             labels = labels_of(comparison, role)
             kind, metadata = comparison.kind_name, comparison.metadata
             config = _lockers(comparison, backend, role, pod)
-            made += [
+            children += [
                 config_map(f"{pod}-config", kind, metadata, labels, config),
                 {
                     "apiVersion": "v1",
@@ -86,28 +88,35 @@ def client_children(
                     "spec": _locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard),
                 },
             ]
-    return made
+    return children
 
 
 def _lockers(comparison: LockComparison, backend: Backend, role: str, pod: str) -> LockersConfig:
     spec = comparison.spec
-    alone = role == HOLDER
-    steps = None if alone else spec.steps
+    is_holder = role == HOLDER
+    steps = None if is_holder else spec.steps
+    if is_holder:
+        clients = 1
+    elif steps is None:
+        clients = spec.clients
+    else:
+        clients = max(steps.clients)
+    timing = spec.holder if is_holder else spec
     return LockersConfig(
         name=pod,
         backend=backend.name,
         url=url(comparison, backend),
         guard=f"{host(comparison, guard_name(comparison.metadata.name))}:{CLIENT_PORT}",
-        clients=1 if alone else spec.clients if steps is None else max(steps.clients),
+        clients=clients,
         steps=() if steps is None else tuple(steps.clients),
         step_ms=0 if steps is None else round(steps.every.ms),
         turn=spec.backends.index(backend),
         locks=len(spec.backends),
         lease_ms=round(spec.lease.ms),
-        work_ms=round((spec.holder if alone else spec).work_per_hold.ms),
-        rest_ms=round((spec.holder if alone else spec).rest.ms),
-        after_ms=round(spec.holder.after.ms) if alone else 0,
-        extend=spec.holder.extend if alone else True,
+        work_ms=round(timing.work_per_hold.ms),
+        rest_ms=round(timing.rest.ms),
+        after_ms=round(spec.holder.after.ms) if is_holder else 0,
+        extend=spec.holder.extend if is_holder else True,
     )
 
 
@@ -128,7 +137,7 @@ def _guard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[
 
 
 def _dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
-    """Builds the children of Locust's dashboard. It has no part in the history, so it may restart."""
+    """Builds the children of Locust's dashboard. It writes no history, so it may restart."""
     metadata, labels = comparison.metadata, labels_of(comparison, DASHBOARD)
     backends = {}
     for backend in comparison.spec.backends:
@@ -170,6 +179,7 @@ def _dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> l
 
 
 def _servers(comparison: LockComparison, backend: Backend) -> Object:
+    """Returns the RaftCluster or the StatefulSet that runs a backend's servers."""
     if backend.type == "raft":
         metadata = comparison.metadata
         return {
@@ -214,31 +224,31 @@ def _servers(comparison: LockComparison, backend: Backend) -> Object:
 
 
 def _redis(backend: Backend) -> list[str]:
-    """Independent servers: they know nothing of each other."""
-    kept = ["--appendonly", "no"]
+    """Returns the command of a Redis server. The servers are independent, and know nothing of each other."""
+    persistence_options = ["--appendonly", "no"]
     if backend.persistence != "none":
-        kept = ["--appendonly", "yes", "--appendfsync", backend.persistence]
-    return ["redis-server", "--dir", "/data", "--protected-mode", "no", "--save", "", *kept]
+        persistence_options = ["--appendonly", "yes", "--appendfsync", backend.persistence]
+    return ["redis-server", "--dir", "/data", "--protected-mode", "no", "--save", "", *persistence_options]
 
 
 def _etcd(comparison: LockComparison, backend: Backend) -> list[str]:
     names = server_names(comparison.metadata.name, backend)
     peers = ",".join(f"{name}=http://{host(comparison, name)}:2380" for name in names)
-    own = f"$(POD_NAME).{comparison.metadata.name}.{comparison.metadata.namespace}.svc"
+    own_host = f"$(POD_NAME).{comparison.metadata.name}.{comparison.metadata.namespace}.svc"
     return [
         "etcd",
         "--name=$(POD_NAME)",
         "--data-dir=/data/etcd",  # below the mount, for a mode that no mounted folder has
         "--listen-client-urls=http://0.0.0.0:2379",
-        f"--advertise-client-urls=http://{own}:2379",
+        f"--advertise-client-urls=http://{own_host}:2379",
         "--listen-peer-urls=http://0.0.0.0:2380",
-        f"--initial-advertise-peer-urls=http://{own}:2380",
+        f"--initial-advertise-peer-urls=http://{own_host}:2380",
         f"--initial-cluster={peers}",
     ]
 
 
 def _stateful_set(comparison: LockComparison, component: str, replicas: int, pod: Any) -> Object:
-    """Parallel: etcd's members need each other to become ready."""
+    """Returns a StatefulSet whose pods start in parallel, since etcd's members need each other."""
     metadata, labels = comparison.metadata, labels_of(comparison, component)
     return {
         "apiVersion": "apps/v1",

@@ -24,19 +24,22 @@ def nothing_seen(_events: Sequence[RunEvent]) -> tuple[int, Finding | None]:
 
 
 def contents_agree(history: Sequence[Event], _judge: Judge) -> CheckRecord:
-    """Whether each register has the writes that it took, no others, and in their order."""
+    """Checks that each register contains the writes that it acknowledged, no others, and in their order."""
     try:
-        writes = {op.value: op for op in pair_events([each for each in history if each.f == "guarded"])}
+        guarded_events = [event for event in history if event.f == "guarded"]
+        writes = {op.value: op for op in pair_events(guarded_events)}
     except HistoryError as error:
         return CheckRecord(NAME, "unknown", 0, 0.0, f"the history is not well formed: {error}")
     read = _last_read(history)
     if read is None:
         return CheckRecord(NAME, "pass", 0, 0.0, "nobody read the final data")
     began_ns, contents = read
-    for place, (which, kept) in enumerate((("open", contents.open), ("fenced", contents.fenced)), start=1):
-        wrong = _difference(kept, writes, place, began_ns)
-        if wrong:
-            return CheckRecord(NAME, "fail", len(writes), 0.0, f"the {which} register {wrong}")
+    for reply_index, (register_name, register) in enumerate(
+        (("open", contents.open), ("fenced", contents.fenced)), start=1
+    ):
+        difference = _difference(register, writes, reply_index, began_ns)
+        if difference:
+            return CheckRecord(NAME, "fail", len(writes), 0.0, f"the {register_name} register {difference}")
     count = f"{contents.open.writes} and {contents.fenced.writes} writes"
     return CheckRecord(
         NAME, "pass", len(writes), 0.0, f"{count} are stored, matching what their clients were told"
@@ -44,37 +47,37 @@ def contents_agree(history: Sequence[Event], _judge: Judge) -> CheckRecord:
 
 
 def lower_token(history: Sequence[Event]) -> str | None:
-    """The first hold in the fenced ledger that wrote after one with a greater token."""
+    """Returns the first tenure in the fenced ledger that wrote after one with a greater token, if any."""
     read = _last_read(history)
     if read is None:
         return None
     acquired = [event.value for event in history if event.f == "acquire" and event.type == "ok"]
     tokens = {name: token for name, token in acquired if token is not None}
     highest = 0
-    for hold in read[1].fenced.ledger:
-        if tokens.get(hold, highest) < highest:
-            return hold
-        highest = tokens.get(hold, highest)
+    for tenure in read[1].fenced.ledger:
+        if tokens.get(tenure, highest) < highest:
+            return tenure
+        highest = tokens.get(tenure, highest)
     return None
 
 
 def _last_read(history: Sequence[Event]) -> tuple[int, Contents] | None:
     """Returns the start time and the result of the last successful read of the data, if there is one."""
-    found, began_ns = None, dict[int | str, int]()
+    last_read, began_ns = None, dict[int | str, int]()
     for event in history:
         if event.f != CONTENTS:
             continue
         if event.type == "invoke":
             began_ns[event.process] = event.time - event.uncertainty_ns
-        elif event.type == "ok" and (found is None or began_ns[event.process] > found[0]):
-            found = began_ns[event.process], msgspec.convert(event.value, Contents)
-    return found
+        elif event.type == "ok" and (last_read is None or began_ns[event.process] > last_read[0]):
+            last_read = began_ns[event.process], msgspec.convert(event.value, Contents)
+    return last_read
 
 
 def _difference(kept: Kept, writes: dict[str, Operation], place: int, read_ns: int) -> str | None:
-    """Returns how a register differs from what its writers were told, or None if it does not.
+    """Returns how a register differs from the replies that its writers got, or None if it does not.
 
-    `place` is the register's index in the reply to a write, and `read_ns` is when the final read began.
+    `reply_index` is the register's index in the reply to a write, and `read_ns` is when the final read began.
     """
     if kept.writes and not kept.ledger:
         return f"counts {counted(kept.writes, 'write')}, but its ledger is empty"
@@ -85,17 +88,17 @@ def _difference(kept: Kept, writes: dict[str, Operation], place: int, read_ns: i
 
 def _wrong_write(kept: Kept, writes: dict[str, Operation], place: int) -> str | None:
     """Describes the first write in the ledger that was never sent, was refused or is out of order."""
-    latest_ns, before = 0, ""
-    for hold in kept.ledger:
-        write = writes.get(hold)
+    latest_ns, latest_tenure = 0, ""
+    for tenure in kept.ledger:
+        write = writes.get(tenure)
         if write is None:
-            return f"has a write of {hold}, which was never sent"
+            return f"has a write of {tenure}, which was never sent"
         if write.outcome == "ok" and not write.result[place]:
-            return f"has a write of {hold}, which was refused"
+            return f"has a write of {tenure}, which was refused"
         if write.end is not None and write.outcome == "ok" and write.end < latest_ns:
-            return f"has the write of {hold} after that of {before}, which was sent later"
+            return f"has the write of {tenure} after that of {latest_tenure}, which was sent later"
         if write.start > latest_ns:
-            latest_ns, before = write.start, hold
+            latest_ns, latest_tenure = write.start, tenure
     return None
 
 
@@ -106,9 +109,14 @@ def _missing_write(kept: Kept, writes: dict[str, Operation], place: int, read_ns
         # The ledger has dropped its oldest entries, so writes from before its first cannot be checked.
         oldest = writes[kept.ledger[0]]
         since_ns = read_ns if oldest.end is None else oldest.end
-    there = set(kept.ledger)
-    for hold, write in writes.items():
-        taken = write.outcome == "ok" and write.result[place]
-        if taken and hold not in there and write.start >= since_ns and (write.end or read_ns) < read_ns:
-            return f"has no write of {hold}, although it was acknowledged"
+    in_ledger = set(kept.ledger)
+    for tenure, write in writes.items():
+        accepted = write.outcome == "ok" and write.result[place]
+        if (
+            accepted
+            and tenure not in in_ledger
+            and write.start >= since_ns
+            and (write.end or read_ns) < read_ns
+        ):
+            return f"has no write of {tenure}, although it was acknowledged"
     return None

@@ -34,7 +34,7 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
         facts |= {
             "holder_paused_s": round((pause.fault.end_ns - pause.fault.start_ns) / NS_PER_S, 2),
             "holds_in_pause": len(pause.others),
-            "holds_in_lease": sum(hold.from_ns < until_ns for hold in pause.others),
+            "holds_in_lease": sum(tenure.from_ns < until_ns for tenure in pause.others),
             "late_writes_accepted": sum(map(is_accepted, late)),
             "late_writes_refused": sum(not is_accepted(write) for write in late),
         }
@@ -45,18 +45,18 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
     pause = pause_of(run)
     if pause is None:
         return
-    fault, hold, others, write = pause
+    fault, tenure, others, write = pause
     yield Moment(
         pause.began_ns,
-        f"{hold.pod} gets the lock{_with_token(hold)}, checks its lease, and is about to write.",
+        f"{tenure.pod} gets the lock{_with_token(tenure)}, checks its lease, and is about to write.",
     )
-    if hold.expired and hold.until_ns is not None and hold.until_ns < fault.end_ns:
-        yield Moment(hold.until_ns, f"The lease of {hold.pod} runs out.")
+    if tenure.expired and tenure.until_ns is not None and tenure.until_ns < fault.end_ns:
+        yield Moment(tenure.until_ns, f"The lease of {tenure.pod} runs out.")
     if others:
         first, last = others[0], others[-1]
         yield Moment(first.from_ns, f"{first.pod} gets the lock{_with_token(first)}.")
-        if own := write_of(run, first):
-            yield _written(run, first, own, own.completed or own.start)
+        if first_write := write_of(run, first):
+            yield _written(run, first, first_write, first_write.completed or first_write.start)
         if last is not first:
             more = times(len(others) - 1)
             yield Moment(last.from_ns, f"{last.pod} has released the lock and taken it again {more}.")
@@ -64,7 +64,7 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
         waiting = member_named(run, CLIENTS)
         yield Moment(fault.end_ns - APART_NS, f"{waiting} has been asking for the lock, and has not got it.")
     if write is not None:
-        yield _written(run, hold, write, pause.written_ns)
+        yield _written(run, tenure, write, pause.written_ns)
 
 
 def _written(run: FinishedRun, hold: Hold, write: Operation, at_ns: int) -> Moment:
@@ -89,12 +89,12 @@ def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
 
 def _storage_caption(run: FinishedRun, at_ns: int) -> str:
     """Says whose write the storage accepted last; empty before the first."""
-    holds = holds_of(run.operations)
+    tenures = holds_of(run.operations)
     writes = [op for op in run.operations if op.f == "guarded" and op.outcome == "ok" and is_accepted(op)]
-    writes = [write for write in writes if (write.completed or 0) <= at_ns and write.value in holds]
+    writes = [write for write in writes if (write.completed or 0) <= at_ns and write.value in tenures]
     if not writes:
         return ""
-    last = holds[max(writes, key=lambda write: write.completed or 0).value]
+    last = tenures[max(writes, key=lambda write: write.completed or 0).value]
     writer = _names(run).get(last.pod, "")[-1:]
     return f"value of {writer}" if last.token is None else f"{writer}, token {last.token}"
 
@@ -102,11 +102,11 @@ def _storage_caption(run: FinishedRun, at_ns: int) -> str:
 def _client_caption(run: FinishedRun, member: str, at_ns: int) -> str:
     """Says that the client has the lock, or that its lease ran out during the pause; otherwise empty."""
     pause = pause_of(run)
-    # It learns nothing while it is paused, so its own hold goes on whatever the lease does.
+    # A paused client learns nothing, so it keeps relying on the lock whatever happens to its lease.
     if pause and member == pause.hold.pod and pause.began_ns <= at_ns <= pause.fault.end_ns:
         return "lease ran out" if pause.has_run_out(at_ns) else "has the lock"
-    for hold in holds_of(run.operations).values():
-        if hold.pod == member and hold.from_ns <= at_ns < (hold.until_ns or at_ns + 1):
+    for tenure in holds_of(run.operations).values():
+        if tenure.pod == member and tenure.from_ns <= at_ns < (tenure.until_ns or at_ns + 1):
             return "has the lock"
     return ""
 

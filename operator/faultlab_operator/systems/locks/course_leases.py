@@ -19,11 +19,16 @@ from faultlab_operator.systems.locks.holds import Hold, holds_of
 from faultlab_operator.systems.locks.members import CLIENTS, GUARD, HOLDER
 
 _MARGIN_NS: Final = 200 * NS_PER_MS
-"""Of the time line, after the late write."""
+"""How far the timeline extends after the late write."""
 
 
 def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
-    """The time line appears with the hold that is paused, and the servers if a fault hits them."""
+    """Yields the panels for this time: who believes it has the lock, and sometimes a timeline and the
+    servers.
+
+    The timeline appears once the paused tenure has begun, and the servers if the run has a kill or a
+    partition.
+    """
     pause = pause_of(run)
     if pause and pause.began_ns <= at_ns:
         yield _timeline(run, pause, at_ns)
@@ -34,17 +39,22 @@ def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
 
 
 def _belief(run: FinishedRun, client: str, pause: Pause | None, at_ns: int) -> Row:
-    """A client learns nothing while it is paused, so it relies on its hold until its write is answered."""
-    own = [hold for hold in holds_of(run.operations).values() if hold.pod == client]
-    hold = next((each for each in own if each.from_ns <= at_ns < (each.until_ns or at_ns + 1)), None)
+    """Returns the row that says whether a client believes it has the lock.
+
+    A paused client learns nothing, so it relies on the lock until its write is answered.
+    """
+    tenures = [tenure for tenure in holds_of(run.operations).values() if tenure.pod == client]
+    current = next(
+        (tenure for tenure in tenures if tenure.from_ns <= at_ns < (tenure.until_ns or at_ns + 1)), None
+    )
     lease = Cell(text="valid", tone="good")
     if pause and client == pause.hold.pod and pause.began_ns <= at_ns <= pause.written_ns:
-        hold = pause.hold
+        current = pause.hold
         if pause.has_run_out(at_ns):
             lease = Cell(text="ran out", tone="bad")
-    if hold is None:
+    if current is None:
         return row(client, "it has no lock", "", "")
-    token = "none" if hold.token is None else str(hold.token)
+    token = "none" if current.token is None else str(current.token)
     return row(client, Cell(text="it has the lock", tone="main"), lease, token)
 
 
@@ -52,38 +62,55 @@ def _timeline(run: FinishedRun, pause: Pause, at_ns: int) -> Timeline:
     length_s = ceil((pause.written_ns + _MARGIN_NS - pause.began_ns) / NS_PER_S)
     now_ns = min(at_ns, pause.written_ns)
 
-    def second(time_ns: int) -> float:
+    def to_offset_s(time_ns: int) -> float:
         return round((min(time_ns, now_ns) - pause.began_ns) / NS_PER_S, 2)
 
-    def lane(name: str, text: str, tone: Tone, *stretches: tuple[int, int | None]) -> Lane:
+    def make_lane(name: str, text: str, tone: Tone, *stretches: tuple[int, int | None]) -> Lane:
         spans = (
-            Span(start=second(start), end=second(end or now_ns))
+            Span(start=to_offset_s(start), end=to_offset_s(end or now_ns))
             for start, end in stretches
             if start <= now_ns
         )
         return Lane(name=name, text=text, tone=tone, spans=tuple(spans))
 
-    hold, other = pause.hold, member_named(run, CLIENTS)
-    lease = f"ran out after {second(hold.until_ns or 0):.1f} s" if pause.has_run_out(now_ns) else "valid"
-    others = [each for each in pause.others if each.from_ns <= now_ns]
+    tenure, other = pause.hold, member_named(run, CLIENTS)
+    lease = (
+        f"ran out after {to_offset_s(tenure.until_ns or 0):.1f} s" if pause.has_run_out(now_ns) else "valid"
+    )
+    others = [other_tenure for other_tenure in pause.others if other_tenure.from_ns <= now_ns]
     lanes = [
-        lane(f"{hold.pod}'s lease", f"{_tokens([hold])}, {lease}", "main", (pause.began_ns, hold.until_ns))
+        make_lane(
+            f"{tenure.pod}'s lease",
+            f"{_tokens([tenure])}, {lease}",
+            "main",
+            (pause.began_ns, tenure.until_ns),
+        )
     ]
-    for each in (each for each in run.faults if pause.began_ns < each.start_ns <= now_ns):
-        stretch = (each.start_ns, each.end_ns)
-        if each is pause.fault:
-            lanes.append(lane(f"{hold.pod} is paused", "", "warn", stretch))
-        elif each.record.action == "kill":
-            lanes += [lane(f"{pod} is down", "", "bad", stretch) for pod in each.record.pods or ()]
+    for fault in run.faults:
+        if not pause.began_ns < fault.start_ns <= now_ns:
+            continue
+        interval = (fault.start_ns, fault.end_ns)
+        if fault is pause.fault:
+            lanes.append(make_lane(f"{tenure.pod} is paused", "", "warn", interval))
+        elif fault.record.action == "kill":
+            lanes += [make_lane(f"{pod} is down", "", "bad", interval) for pod in fault.record.pods or ()]
     held = f"{times(len(others))}, {_tokens(others)}" if others else "not so far"
     lanes.append(
-        lane(f"{other} has the lock", held, "main", *((each.from_ns, each.until_ns) for each in others))
+        make_lane(
+            f"{other} has the lock",
+            held,
+            "main",
+            *((other_tenure.from_ns, other_tenure.until_ns) for other_tenure in others),
+        )
     )
     if pause.write and pause.written_ns <= at_ns:
         text, tone = _late_write(run, pause)
-        lanes.append(lane(f"{hold.pod} writes", text, tone, (pause.written_ns, pause.written_ns)))
+        lanes.append(make_lane(f"{tenure.pod} writes", text, tone, (pause.written_ns, pause.written_ns)))
     return Timeline(
-        title=f"Since {hold.pod} got the lock", seconds=length_s, now=second(now_ns), lanes=tuple(lanes)
+        title=f"Since {tenure.pod} got the lock",
+        seconds=length_s,
+        now=to_offset_s(now_ns),
+        lanes=tuple(lanes),
     )
 
 
@@ -95,16 +122,16 @@ def _tokens(holds: Sequence[Hold]) -> str:
 
 
 def _late_write(run: FinishedRun, pause: Pause) -> tuple[str, Tone]:
-    """What the storage did with the paused holder's write, given those that it had accepted in the pause."""
+    """Returns the text and tone for what the storage did with the paused holder's write."""
     assert pause.write is not None
     written = [
-        hold
-        for hold in pause.others
-        if (write := write_of(run, hold)) and is_accepted(write) and write.start < pause.write.start
+        tenure
+        for tenure in pause.others
+        if (write := write_of(run, tenure)) and is_accepted(write) and write.start < pause.write.start
     ]
     if not is_accepted(pause.write):
-        seen = f": the storage has seen token {written[-1].token}" if written else ""
-        return f"token {pause.hold.token} is refused{seen}", "good"
+        detail = f": the storage has seen token {written[-1].token}" if written else ""
+        return f"token {pause.hold.token} is refused{detail}", "good"
     if not written:
         return "accepted; nobody else has written meanwhile", "good"
     return (
@@ -114,18 +141,19 @@ def _late_write(run: FinishedRun, pause: Pause) -> tuple[str, Tone]:
 
 
 def _servers(run: FinishedRun, at_ns: int) -> Table:
-    """The run does not record the servers' keys. Whom the holder reaches shows where its own can be."""
+    """Returns a table of the lock's servers: whether the holder reaches each, and whether it was killed.
+
+    The run does not record the servers' keys, but the holder's key can only be on servers that it reaches.
+    """
     holder = member_named(run, HOLDER)
     not_servers = (holder, member_named(run, CLIENTS), member_named(run, f"{GUARD}-0"))
     servers = [member for member in run.members if member not in not_servers]
     begun = [fault for fault in run.faults if fault.start_ns <= at_ns]
-    cut = {
-        (edge.source, edge.target)
-        for fault in begun
-        if at_ns < fault.end_ns
-        for edge in fault.record.cut_edges
-    }
-    rows = []
+    cut: set[tuple[str, str]] = set()
+    for fault in begun:
+        if at_ns < fault.end_ns:
+            cut.update((edge.source, edge.target) for edge in fault.record.cut_edges)
+    rows: list[Row] = []
     for server in servers:
         is_cut = (holder, server) in cut
         process = Cell(text="has run all along")

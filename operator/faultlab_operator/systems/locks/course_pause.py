@@ -9,7 +9,7 @@ from faultlab_operator.systems.course import FinishedRun, Injected
 from faultlab_operator.systems.locks.holds import Hold, holds_of
 
 APART_NS: Final = 5 * NS_PER_MS
-"""The lab records a pause and its end a little off, so the holder's own steps are kept on their side."""
+"""The recorded times of a pause are slightly off, so the holder's own steps are kept this far outside it."""
 
 
 class Pause(NamedTuple):
@@ -17,55 +17,60 @@ class Pause(NamedTuple):
 
     fault: Injected
     hold: Hold
-    """The hold that the pause interrupted."""
+    """The tenure that the pause interrupted."""
     others: list[Hold]
-    """The holds that began during the pause."""
+    """The tenures that began during the pause."""
     write: Operation | None
-    """The write of the interrupted hold."""
+    """The write of the interrupted tenure."""
 
     @property
     def began_ns(self) -> int:
-        """When the interrupted hold began."""
+        """When the interrupted tenure began."""
         return min(self.hold.from_ns, self.fault.start_ns - APART_NS)
 
     @property
     def written_ns(self) -> int:
-        """When the holder had the answer to its write."""
+        """When the holder got the reply to its write."""
         return max((self.write and self.write.completed) or 0, self.fault.end_ns + APART_NS)
 
     def has_run_out(self, at_ns: int) -> bool:
-        """Whether the lease of the interrupted hold is over."""
+        """Returns whether the lease of the interrupted tenure has expired by this time."""
         return self.hold.expired and (self.hold.until_ns or 0) <= at_ns
 
 
 def pause_of(run: FinishedRun) -> Pause | None:
-    """The first pause that hit a holder, if any did."""
-    holds = holds_of(run.operations).values()
+    """Returns the first pause that hit a holder of the lock, or None."""
+    tenures = holds_of(run.operations).values()
     for fault in run.faults:
         middle_ns = (fault.start_ns + fault.end_ns) // 2
-        own = [hold for hold in holds if hold.pod in fault.record.onsets and hold.from_ns < middle_ns]
-        if fault.record.action == "pause" and own:
-            hold = own[-1]
-            write = write_of(run, hold)
+        of_targets = [
+            tenure for tenure in tenures if tenure.pod in fault.record.onsets and tenure.from_ns < middle_ns
+        ]
+        if fault.record.action == "pause" and of_targets:
+            interrupted = of_targets[-1]
+            write = write_of(run, interrupted)
             resumed_ns = fault.end_ns if write is None else min(write.start, fault.end_ns)
-            others = [each for each in holds if hold.from_ns < each.from_ns < resumed_ns]
-            return Pause(fault, hold, others, write)
+            others = [tenure for tenure in tenures if interrupted.from_ns < tenure.from_ns < resumed_ns]
+            return Pause(fault, interrupted, others, write)
     return None
 
 
 def write_of(run: FinishedRun, hold: Hold) -> Operation | None:
-    """The write to the storage that was made under a hold."""
+    """Returns the answered write to the storage that was made during a tenure, or None."""
     writes = (op for op in run.operations if op.f == "guarded" and op.outcome == "ok")
     return next((write for write in writes if write.value == hold.name), None)
 
 
 def is_accepted(write: Operation) -> bool:
-    """Whether the write was accepted by the register that checks fencing tokens, if the lock has any."""
+    """Returns whether the register that checks fencing tokens accepted the write."""
     return bool(write.result[2])
 
 
 def member_named(run: FinishedRun, suffix: str) -> str:
-    """The full name of the holder, the other client or the guard. Raises CourseError."""
+    """Returns the full name of the member whose name ends in `-SUFFIX`.
+
+    Raises CourseError if there is none.
+    """
     for member in run.members:
         if member.endswith(f"-{suffix}"):
             return member

@@ -10,11 +10,11 @@ from faultlab_operator.services import Services
 
 PUBLISHED_EVENTS: Final = ("Overlap", "StaleWrite")
 MOST: Final = 32
-"""The most events kept between two reconciles. The event writer has its own limit."""
+"""The most events that one reconcile posts. The event recorder has its own limit."""
 
 
 class LockEventPublisher:
-    """Posts each event once, and none from before the operator started."""
+    """Posts each of the guard's violations once, except those from before the operator started."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -22,14 +22,16 @@ class LockEventPublisher:
         self._last_posted = dict[Key, MemberEvent]()
 
     async def post(self, key: Key, uid: str) -> None:
-        """Writes what is new since the last time."""
+        """Posts the violations that the guard has reported since the last call."""
         received = list[MemberEvent]()
-        self._services.members.subscribe(key, received.append)()  # at once come those that are remembered
+        # Subscribing replays the remembered events, which is all that is needed.
+        unsubscribe = self._services.members.subscribe(key, received.append)
+        unsubscribe()
         last = self._last_posted.get(key)
         since = self._since if last is None else parse_rfc3339(last.wall_time)
-        # Only the guard tells these, so they come in the order of time.
-        seen = [event for event in received if event.type in PUBLISHED_EVENTS]
-        new = [event for event in seen if parse_rfc3339(event.wall_time) > since]
+        # Only the guard reports these events, so they come in order of time.
+        violations = [event for event in received if event.type in PUBLISHED_EVENTS]
+        new = [event for event in violations if parse_rfc3339(event.wall_time) > since]
         for event in new[-MOST:]:
             message = f"{event.message}, at {event.wall_time}"
             await self._services.announce(key, Announcement("Warning", event.type, message), uid=uid)

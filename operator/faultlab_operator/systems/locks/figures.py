@@ -1,4 +1,4 @@
-"""The figures that both a lock's checks and its account state. Each lock has its own: `twoHolders.redis`."""
+"""The figures that both a lock's checks and its report section use, one per lock: `twoHolders.redis`."""
 
 from faultlab.contract.lesson import Figure
 

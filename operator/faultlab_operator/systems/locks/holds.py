@@ -1,4 +1,4 @@
-"""Derives the holds of a lock, and the waits for it, from the clients' history. Pure.
+"""Derives the tenures of a lock, and the waits for it, from the clients' history. Pure.
 
 Times are nanoseconds on the history's clock as the clients recorded them, without the clocks' uncertainty.
 """
@@ -16,16 +16,16 @@ UNUSUAL_NS: Final = round(UNUSUAL_S * 1e9)
 
 
 class Hold(NamedTuple):
-    """One client had the lock."""
+    """A period in which one client held the lock."""
 
     name: str
     pod: str
     token: int | None
     from_ns: int
     until_ns: int | None
-    """When it released the lock or its lease ran out; None if the history ends first."""
+    """When the client released the lock or its lease ran out; None if the history ends first."""
     expired: bool
-    """The lease ran out before the client released the lock."""
+    """Whether the lease ran out before the client released the lock."""
 
 
 class Wait(NamedTuple):
@@ -42,28 +42,32 @@ class Wait(NamedTuple):
 
 
 def holds_of(operations: Sequence[Operation]) -> dict[str, Hold]:
-    """The holds of one lock by name, in the order in which they began."""
+    """Returns the tenures of one lock by name, in the order in which they began."""
     releases = {op.value[0]: op for op in operations if op.f == "release"}
     acquired = [op for op in operations if op.f == "acquire" and op.outcome == "ok"]
-    holds = {}
+    tenures: dict[str, Hold] = {}
     for op in sorted(acquired, key=_ended):
         name, token = op.result
         release = releases.get(name)
         until_ns = None if release is None else _began(release)
         # Clients record an expired lease as a release that takes no time.
         expired = release is not None and release.completed == until_ns
-        holds[name] = Hold(name, op.last_member or "", token, _ended(op), until_ns, expired)
-    return holds
+        tenures[name] = Hold(name, op.last_member or "", token, _ended(op), until_ns, expired)
+    return tenures
 
 
 def first_overlap(holds: Mapping[str, Hold]) -> tuple[Hold, Hold] | None:
-    """The first two holds that had the lock at once, by their recorded ends."""
-    ended = [hold for hold in holds.values() if hold.until_ns is not None and hold.until_ns > hold.from_ns]
+    """Returns the first two successive tenures that overlap by their recorded ends, or None."""
+    ended = [
+        tenure
+        for tenure in holds.values()
+        if tenure.until_ns is not None and tenure.until_ns > tenure.from_ns
+    ]
     return next((pair for pair in pairwise(ended) if pair[1].from_ns < (pair[0].until_ns or 0)), None)
 
 
 def waits_of(operations: Sequence[Operation], holds: Mapping[str, Hold]) -> list[Wait]:
-    """All waits for one lock since its first hold; before that its servers were still starting."""
+    """Returns all waits for one lock since its first tenure. Before that, its servers were still starting."""
     attempts: list[list[Operation]] = []
     latest: dict[int | str, list[Operation]] = {}
     # After an unknown outcome a client retries as a new process, so only its pod identifies it.
@@ -74,17 +78,17 @@ def waits_of(operations: Sequence[Operation], holds: Mapping[str, Hold]) -> list
         while unknown and unknown[0].process in latest and _ended(unknown[0]) < _began(op):
             given_up = unknown.popleft()
             unsure[given_up.last_member].append(latest[given_up.process])
-        own = latest.get(op.process)
-        if own is None and unsure[op.last_member]:
-            own = unsure[op.last_member].popleft()
-        if own is None or not _is_retry(op, own[-1]):
-            attempts.append(own := [])
-        own.append(op)
-        latest[op.process] = own
-    since_ns = min((hold.from_ns for hold in holds.values()), default=None)
+        series = latest.get(op.process)
+        if series is None and unsure[op.last_member]:
+            series = unsure[op.last_member].popleft()
+        if series is None or not _is_retry(op, series[-1]):
+            attempts.append(series := [])
+        series.append(op)
+        latest[op.process] = series
+    since_ns = min((tenure.from_ns for tenure in holds.values()), default=None)
     waits = [
-        Wait(own[0].last_member or "", _began(own[0]), _ended(own[-1]), own[-1].outcome == "ok")
-        for own in attempts
+        Wait(series[0].last_member or "", _began(series[0]), _ended(series[-1]), series[-1].outcome == "ok")
+        for series in attempts
     ]
     if since_ns is None:
         return waits
@@ -92,29 +96,33 @@ def waits_of(operations: Sequence[Operation], holds: Mapping[str, Hold]) -> list
 
 
 def availability(holds: Mapping[str, Hold], waits: Sequence[Wait]) -> float:
-    """The share of the time, from the first hold to the end of the last wait, outside of stalls.
+    """Returns the share of time outside of stalls, from the first tenure to the end of the last wait.
 
-    In a stall somebody waits and nobody gets the lock for longer than UNUSUAL_S, whether or not it is held.
+    In a stall, somebody waits and nobody gets the lock for longer than UNUSUAL_S, whether or not it is held.
     """
-    grants = [hold.from_ns for hold in holds.values()]
+    grants = [tenure.from_ns for tenure in holds.values()]
     if not grants:
         return 0.0
-    wanted: list[tuple[int, int]] = []
+    # Merge overlapping waits into the intervals in which anybody wanted the lock.
+    contended: list[tuple[int, int]] = []
     for from_ns, until_ns in sorted((wait.from_ns, wait.until_ns) for wait in waits):
-        if wanted and from_ns <= wanted[-1][1]:
-            wanted[-1] = wanted[-1][0], max(wanted[-1][1], until_ns)
+        if contended and from_ns <= contended[-1][1]:
+            contended[-1] = contended[-1][0], max(contended[-1][1], until_ns)
         else:
-            wanted.append((from_ns, until_ns))
+            contended.append((from_ns, until_ns))
     stalled_ns = 0
-    for from_ns, until_ns in wanted:
+    for from_ns, until_ns in contended:
         within = grants[bisect_right(grants, from_ns) : bisect_left(grants, until_ns)]
         gaps = (later - earlier for earlier, later in pairwise([from_ns, *within, until_ns]))
         stalled_ns += sum(gap for gap in gaps if gap > UNUSUAL_NS)
-    return 1 - stalled_ns / max(1, wanted[-1][1] - grants[0])
+    return 1 - stalled_ns / max(1, contended[-1][1] - grants[0])
 
 
 def _is_retry(op: Operation, previous: Operation) -> bool:
-    """The value is the size of the crowd, where there are steps: a new step begins a new wait."""
+    """Returns whether an acquire continues the wait of the previous, unsuccessful one.
+
+    With steps, an acquire's value is the number of clients, so a new step begins a new wait.
+    """
     soon = _began(op) - _ended(previous) <= UNUSUAL_NS
     return previous.outcome != "ok" and op.value == previous.value and soon
 

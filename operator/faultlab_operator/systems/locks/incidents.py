@@ -13,11 +13,11 @@ from faultlab_operator.common.formatting import counted, seconds
 from faultlab_operator.systems.locks.holds import UNUSUAL_NS, Hold, Wait
 
 MAX_PER_KIND: Final = 2
-"""Sentences of each kind about one lock; the table has the totals."""
+"""The most sentences of each kind about one lock. The table has the totals."""
 
 
 class Kind(IntEnum):
-    """The most important first."""
+    """The kinds of incident, the most important first."""
 
     TWO_HOLDERS = 0
     WRITE_ACCEPTED = 1
@@ -37,23 +37,23 @@ Evidence: TypeAlias = Mapping[TwoHolders | LateWrite, GuardEvidence]
 
 
 def evidence_of(events: Sequence[RunEvent]) -> Evidence:
-    """The guard's evidence, by the overlap or the late write that it is about."""
-    found = {}
+    """Returns the guard's evidence, by the overlap or the late write that it is about."""
+    by_subject: dict[TwoHolders | LateWrite, GuardEvidence] = {}
     for _, evidence in with_facts(events, GuardEvidence):
-        if about := evidence.overlap or evidence.late_write:
-            found[about] = evidence
-    return found
+        if subject := evidence.overlap or evidence.late_write:
+            by_subject[subject] = evidence
+    return by_subject
 
 
 def overlaps(holds: Mapping[str, Hold], events: Sequence[RunEvent], evidence: Evidence) -> Iterator[Incident]:
-    """One sentence for each hold during which others got the lock, however many did."""
+    """Yields one incident for each tenure during which other clients got the lock, however many did."""
     by_first: dict[str, list[tuple[RunEvent, TwoHolders]]] = {}
-    for event, two in with_facts(events, TwoHolders):
-        if event.type == OVERLAP and two.entered in holds and two.inside in holds:
-            by_first.setdefault(two.inside, []).append((event, two))
+    for event, holders in with_facts(events, TwoHolders):
+        if event.type == OVERLAP and holders.entered in holds and holders.inside in holds:
+            by_first.setdefault(holders.inside, []).append((event, holders))
     for (event, two), *more in list(by_first.values())[:MAX_PER_KIND]:
         # A delayed client may reach the guard after one that got the lock later.
-        first, second = sorted((holds[two.inside], holds[two.entered]), key=lambda hold: hold.from_ns)
+        first, second = sorted((holds[two.inside], holds[two.entered]), key=lambda tenure: tenure.from_ns)
         ends_ns = _lease_end(first, event, evidence.get(two) if first.name == two.inside else None)
         valid = "was still valid" if ends_ns is None else f"was valid until {seconds(ends_ns)}"
         again = f" That happened {counted(len(more), 'more time')} during this hold." if more else ""
@@ -68,30 +68,35 @@ def overlaps(holds: Mapping[str, Hold], events: Sequence[RunEvent], evidence: Ev
 def late_writes(
     holds: Mapping[str, Hold], events: Sequence[RunEvent], evidence: Evidence
 ) -> Iterator[Incident]:
-    """Writes that arrived after a later holder had entered, and what they did to the value."""
+    """Yields an incident for each write that arrived after a later holder had entered, with its effect."""
     for event, write in list(with_facts(events, LateWrite))[:MAX_PER_KIND]:
         if write.writer not in holds or write.latest not in holds or event.time_ns is None:
             continue
-        own, known, accepted = holds[write.writer], evidence.get(write), write.accepted
-        successor = next((hold for hold in holds.values() if hold.from_ns > own.from_ns), holds[write.latest])
+        writer, write_evidence, accepted = holds[write.writer], evidence.get(write), write.accepted
+        successor = next(
+            (tenure for tenure in holds.values() if tenure.from_ns > writer.from_ns), holds[write.latest]
+        )
         yield Incident(
             event.time_ns,
             Kind.WRITE_ACCEPTED if accepted else Kind.WRITE_REFUSED,
-            f"{write.lock}: at {seconds(event.time_ns)} a late write from {own.pod} was "
-            f"{_effect(own, known, accepted=accepted)}. The writer got the lock at {seconds(own.from_ns)}; "
-            f"{_handover(own, successor, _lease_end(own, event, known))}.",
+            f"{write.lock}: at {seconds(event.time_ns)} a late write from {writer.pod} was "
+            f"{_effect(writer, write_evidence, accepted=accepted)}. "
+            f"The writer got the lock at {seconds(writer.from_ns)}; "
+            f"{_handover(writer, successor, _lease_end(writer, event, write_evidence))}.",
         )
 
 
 def long_waits(
     lock: str, holds: Mapping[str, Hold], waits: Sequence[Wait], faults: Sequence[tuple[int, int]]
 ) -> Iterator[Incident]:
-    """The longest wait during each fault, if it was unusual, and who had the lock meanwhile."""
-    unusual = sorted((w for w in waits if w.length_ns > UNUSUAL_NS), key=lambda wait: -wait.length_ns)
-    longest = {
-        next((wait for wait in unusual if wait.from_ns < end_ns and wait.until_ns > start_ns), None)
-        for start_ns, end_ns in faults
-    }
+    """Yields an incident for the longest wait during each fault, if it was unusually long."""
+    unusual = sorted(
+        (wait for wait in waits if wait.length_ns > UNUSUAL_NS), key=lambda wait: -wait.length_ns
+    )
+    longest: set[Wait | None] = set()
+    for start_ns, end_ns in faults:
+        during_fault = (wait for wait in unusual if wait.from_ns < end_ns and wait.until_ns > start_ns)
+        longest.add(next(during_fault, None))
     for wait in [wait for wait in unusual if wait in longest][:MAX_PER_KIND]:
         outcome = "got the lock" if wait.granted else "was still without the lock"
         yield Incident(
@@ -103,13 +108,13 @@ def long_waits(
 
 
 def _meanwhile(wait: Wait, holds: Mapping[str, Hold]) -> str:
-    earlier = [hold for hold in holds.values() if hold.from_ns < wait.until_ns]
-    grants = Counter(hold.pod for hold in earlier if hold.from_ns > wait.from_ns)
+    earlier = [tenure for tenure in holds.values() if tenure.from_ns < wait.until_ns]
+    grants = Counter(tenure.pod for tenure in earlier if tenure.from_ns > wait.from_ns)
     clauses = [f"{pod} got it {counted(count, 'time')}" for pod, count in grants.most_common()]
     clauses += [
-        f"{hold.pod} held it from {seconds(hold.from_ns)} to {seconds(hold.until_ns)}"
-        for hold in earlier
-        if hold.until_ns is not None and hold.until_ns - max(hold.from_ns, wait.from_ns) > UNUSUAL_NS
+        f"{tenure.pod} held it from {seconds(tenure.from_ns)} to {seconds(tenure.until_ns)}"
+        for tenure in earlier
+        if tenure.until_ns is not None and tenure.until_ns - max(tenure.from_ns, wait.from_ns) > UNUSUAL_NS
     ][:1]
     return " and ".join(clauses) or "nobody else got it"
 
@@ -123,7 +128,7 @@ def _lease_end(hold: Hold, event: RunEvent, evidence: GuardEvidence | None) -> i
 
 
 def _handover(own: Hold, successor: Hold, ends_ns: int | None) -> str:
-    """Whether the lock kept its guarantee to the writer, or was given away under a valid lease."""
+    """Describes when the successor got the lock, and whether the writer's lease was still valid then."""
     got = f"{successor.pod} got it at {seconds(successor.from_ns)}"
     until_ns = ends_ns if own.until_ns is None else own.until_ns
     if until_ns is None:

@@ -1,7 +1,8 @@
 """The names and addresses of a comparison's members. Pure.
 
-Faults can name every member: the servers of each backend, its clients, the client that is to suffer, and the
-guard of what the locks protect. The only other pod is Locust's dashboard, which is outside the experiment.
+Faults can name every member: the servers of each backend, its clients, the holder at which faults aim, and
+the guard of what the locks protect. The only other pod is Locust's dashboard, which is outside the
+experiment.
 """
 
 from typing import Final
@@ -25,7 +26,7 @@ def server_names(name: str, backend: Backend) -> tuple[str, ...]:
 
 
 def locker_names(name: str, backend: Backend) -> dict[str, str]:
-    """The pods of a backend's clients, by role."""
+    """Returns the names of a backend's client pods, by role."""
     return {role: f"{name}-{backend.name}-{role}" for role in (CLIENTS, HOLDER)}
 
 
@@ -43,16 +44,19 @@ def dashboard_pod_name(name: str) -> str:
 
 
 def places(name: str, backends: list[Backend]) -> dict[str, Place]:
-    """Returns all members in display order."""
-    servers = {pod: Place(SERVER, each.name) for each in backends for pod in server_names(name, each)}
-    lockers = {
-        pod: Place(role, each.name) for each in backends for role, pod in locker_names(name, each).items()
-    }
+    """Returns the role and lock of every member, in display order: guard, servers, clients."""
+    servers: dict[str, Place] = {}
+    lockers: dict[str, Place] = {}
+    for backend in backends:
+        for pod in server_names(name, backend):
+            servers[pod] = Place(SERVER, backend.name)
+        for role, pod in locker_names(name, backend).items():
+            lockers[pod] = Place(role, backend.name)
     return {guard_name(name): Place(GUARD), **servers, **lockers}
 
 
 def host(comparison: LockComparison, pod: str) -> str:
-    """Under which pods of the cluster reach a server, the guard or the dashboard."""
+    """Returns the DNS name of the pod of a server, the guard or the dashboard."""
     metadata = comparison.metadata
     service = f"{metadata.name}-raft" if pod.startswith(f"{metadata.name}-raft-") else metadata.name
     return f"{pod}.{service}.{metadata.namespace}.svc"
@@ -65,4 +69,5 @@ def url(comparison: LockComparison, backend: Backend) -> str:
     options = "?restarts=delayed" if backend.restarts == "delayed" else ""
     if backend.client:
         options = f"?client={backend.client}"
-    return f"{backend.type}://{','.join(f'{host(comparison, server)}:{port}' for server in servers)}{options}"
+    addresses = ",".join(f"{host(comparison, server)}:{port}" for server in servers)
+    return f"{backend.type}://{addresses}{options}"

@@ -33,12 +33,14 @@ POLL_INTERVAL_S: Final = 2.0
 
 
 class LockComparisonReconciler:
-    """Level-triggered; keeps nothing but when it last applied what, and what it has posted."""
+    """Creates a LockComparison's pods, follows its guard and clients, and reports their counts."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
         self._applied: dict[tuple[str, str], float] = {}
-        """The time of the last apply, by the comparison's uid and what was applied."""
+        """When each stage (`servers` or `clients`) is due to be applied again, by the comparison's uid and
+        stage.
+        """
         self._events = LockEventPublisher(services)
 
     async def run(self) -> None:
@@ -60,12 +62,12 @@ class LockComparisonReconciler:
             raise BadSpec(f"{key}: {model_problem(error)}") from error
         names = tuple(places(key.name, comparison.spec.backends))
         pods = {name: services.cache.get("Pod", key.namespace, name) for name in names}
-        waiting = await self._converge(key, comparison, pods)
+        blocker = await self._converge(key, comparison, pods)
         self._follow(key, comparison, pods)
         self._follow_dashboard(key)
         ready = {name: pod is not None and _is_ready(pod) for name, pod in pods.items()}
         views = services.members.statuses(key)
-        status = comparison_status(comparison, ready, views, waiting, services.clock.now())
+        status = comparison_status(comparison, ready, views, blocker, services.clock.now())
         await services.kube.patch_status(*key, status.wire(), uid=comparison.metadata.uid)
         await self._events.post(key, str(comparison.metadata.uid))
         return POLL_INTERVAL_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
@@ -73,15 +75,18 @@ class LockComparisonReconciler:
     async def _converge(
         self, key: Key, comparison: LockComparison, pods: dict[str, Object | None]
     ) -> ConditionValue | None:
-        """Applies what is to be there by now; says what has to be awaited first."""
+        """Applies the servers, and the clients once the servers are ready.
+
+        Returns the Ready condition if something blocks that, and otherwise None.
+        """
         uid, settings = comparison.metadata.uid, self._services.settings
         name = f"{key.name}-{GUARD}"
-        there = self._services.cache.get("StatefulSet", key.namespace, name)
-        if there is not None and controller_uid(there) != uid:
+        guard_set = self._services.cache.get("StatefulSet", key.namespace, name)
+        if guard_set is not None and controller_uid(guard_set) != uid:
             return False, "WaitingForPredecessor", f"another StatefulSet {name} has to go first"
-        lockers = {
-            pod for backend in comparison.spec.backends for pod in locker_names(key.name, backend).values()
-        }
+        lockers: set[str] = set()
+        for backend in comparison.spec.backends:
+            lockers.update(locker_names(key.name, backend).values())
         servers = [pod for name, pod in pods.items() if name not in lockers]
         try:
             if self._is_due(uid, "servers"):
@@ -90,7 +95,7 @@ class LockComparisonReconciler:
                 self._note(uid, "servers")
             if all(pod is not None and _is_ready(pod) for pod in servers) and self._is_due(uid, "clients"):
                 for child in client_children(comparison, settings.image, settings.pulls):
-                    # A pod that has ended is not made again: it would begin another history.
+                    # A pod that has ended is not created again, because it would begin another history.
                     if child["kind"] != "Pod" or pods[child["metadata"]["name"]] is None:
                         await self._services.kube.apply(child)
                 self._note(uid, "clients", for_good=True)
@@ -106,14 +111,15 @@ class LockComparisonReconciler:
         self._applied[uid, what] = now + (float("inf") if for_good else REAPPLY_S)
 
     def _follow(self, key: Key, comparison: LockComparison, pods: dict[str, Object | None]) -> None:
-        """Has the comparison's own processes followed; its servers are asked by their clients."""
-        own = [guard_name(key.name)]
-        own += [pod for each in comparison.spec.backends for pod in locker_names(key.name, each).values()]
-        found = [pod for name in own if (pod := pods[name]) is not None]
-        follow_pods(self._services, key, own, found, LocksStatus)
+        """Makes the hub follow the guard and the client pods. Only their clients talk to the servers."""
+        followed = [guard_name(key.name)]
+        for backend in comparison.spec.backends:
+            followed += locker_names(key.name, backend).values()
+        existing_pods = [pod for name in followed if (pod := pods[name]) is not None]
+        follow_pods(self._services, key, followed, existing_pods, LocksStatus)
 
     def _follow_dashboard(self, key: Key) -> None:
-        """Has Locust's dashboard followed. Neither the clients nor the condition Ready wait for it."""
+        """Makes the loads hub follow Locust's dashboard. Neither the clients nor Ready wait for it."""
         name, hub = dashboard_pod_name(key.name), self._services.loads
         pod = self._services.cache.get("Pod", key.namespace, name) or {}
         if address := (pod.get("status") or {}).get("podIP"):
@@ -124,4 +130,4 @@ class LockComparisonReconciler:
 
 def _is_ready(pod: Object) -> bool:
     conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(each["type"] == "Ready" and each["status"] == "True" for each in conditions)
+    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)

@@ -17,7 +17,7 @@ from faultlab_operator.resources.duration import Duration, cel_pattern
 
 BackendType = Literal["redis", "redlock", "etcd", "raft"]
 SERVERS: Final[dict[str, int]] = {"redis": 1, "redlock": 5, "etcd": 3, "raft": 3}
-"""How many there are where the spec does not say."""
+"""The number of servers of each type of backend, unless the spec gives one."""
 
 
 class Backend(Model):
@@ -212,7 +212,7 @@ class BackendStatus(Model):
 
 
 ByBackend = Annotated[str, Field(max_length=192)]
-"""`redis 9, etcd 7`: a column shows no part of a list."""
+"""A value for each backend in one string, `redis 9, etcd 7`, because a printer column cannot show a list."""
 
 
 class LockComparisonStatus(Status):

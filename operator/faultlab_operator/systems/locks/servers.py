@@ -23,12 +23,18 @@ async def server_programs(
 ) -> set[str]:
     """Returns entries such as `redis 7.2.11`, for the servers that answer."""
     raft = services.members.statuses(Key("RaftCluster", namespace, f"{comparison}-raft"))
-    servers = {name: backend for backend in backends for name in server_names(comparison, backend)}
-    own = {view.status.software for name, view in raft.items() if view.status and name in servers}
-    others = await asyncio.gather(
-        *(_ask(services, namespace, name, each) for name, each in servers.items() if each.type != "raft")
+    servers: dict[str, Backend] = {}
+    for backend in backends:
+        servers |= dict.fromkeys(server_names(comparison, backend), backend)
+    raft_programs = {view.status.software for name, view in raft.items() if view.status and name in servers}
+    other_programs = await asyncio.gather(
+        *(
+            _ask(services, namespace, name, backend)
+            for name, backend in servers.items()
+            if backend.type != "raft"
+        )
     )
-    return {*own, *filter(None, others)}
+    return {*raft_programs, *filter(None, other_programs)}
 
 
 async def _ask(services: "Services", namespace: str, name: str, backend: Backend) -> str | None:

@@ -1,4 +1,4 @@
-"""A comparison's status from what its members say: pure functions."""
+"""Builds a comparison's status from what its members report. Pure."""
 
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
@@ -21,7 +21,7 @@ from faultlab_operator.systems.locks.resource import (
 
 
 class LocksStatus(LockersStatus, frozen=True, rename="camel", kw_only=True):
-    """`GET /status` of a comparison's own processes: its lockers and its guard, each with what it has."""
+    """The `/status` document of a comparison's client pods and of its guard. Each fills in its own fields."""
 
     backend: str = ""
     shows: dict[str, Any] = msgspec.field(default_factory=dict)
@@ -35,19 +35,22 @@ def comparison_status(
     waiting: ConditionValue | None,
     now: datetime,
 ) -> LockComparisonStatus:
-    """`pods`: every member and whether its pod is Ready. `waiting`: what has to be awaited before
-    anything."""
+    """Builds the comparison's status.
+
+    `pods` says for every member whether its pod is Ready. `blocker` is the Ready condition if something keeps
+    the children from being applied.
+    """
     missing = [name for name, ready in pods.items() if not ready]
-    condition = waiting or (
-        (False, "MembersNotReady", f"not ready: {', '.join(missing)}")
-        if missing
-        else (True, "AllMembersReady", f"{len(pods)} of {len(pods)} members are ready")
-    )
+    condition: ConditionValue
+    if waiting:
+        condition = waiting
+    elif missing:
+        condition = (False, "MembersNotReady", f"not ready: {', '.join(missing)}")
+    else:
+        condition = (True, "AllMembersReady", f"{len(pods)} of {len(pods)} members are ready")
     guard = _describe(views.get(guard_name(comparison.metadata.name)))
-    counts = (
-        {lock: msgspec.convert(found, LockCounts) for lock, found in guard.shows.items()} if guard else {}
-    )
-    backends = [_backend(comparison, each, counts, views) for each in comparison.spec.backends]
+    counts = {lock: msgspec.convert(raw, LockCounts) for lock, raw in guard.shows.items()} if guard else {}
+    backends = [_backend(comparison, backend, counts, views) for backend in comparison.spec.backends]
     return LockComparisonStatus(
         observed_generation=comparison.metadata.generation,
         conditions=set_condition(
@@ -59,13 +62,13 @@ def comparison_status(
         ),
         backends=backends,
         ready_members=f"{len(pods) - len(missing)}/{len(pods)}",
-        overlaps=_by_backend(backends, lambda each: each.overlaps),
-        stale_writes=_by_backend(backends, lambda each: each.stale_writes),
-        stale_refused=_by_backend(backends, lambda each: each.stale_refused),
-        holds=_by_backend(backends, lambda each: each.holds),
-        acquire_p50=_by_backend(backends, lambda each: each.acquire_p50_ms),
-        acquire_p99=_by_backend(backends, lambda each: each.acquire_p99_ms),
-        available=_by_backend(backends, lambda each: each.available_percent),
+        overlaps=_by_backend(backends, lambda backend: backend.overlaps),
+        stale_writes=_by_backend(backends, lambda backend: backend.stale_writes),
+        stale_refused=_by_backend(backends, lambda backend: backend.stale_refused),
+        holds=_by_backend(backends, lambda backend: backend.holds),
+        acquire_p50=_by_backend(backends, lambda backend: backend.acquire_p50_ms),
+        acquire_p99=_by_backend(backends, lambda backend: backend.acquire_p99_ms),
+        available=_by_backend(backends, lambda backend: backend.available_percent),
     )
 
 
@@ -82,7 +85,7 @@ def _backend(
 ) -> BackendStatus:
     count = counts.get(backend.name, LockCounts())
     lockers = [_describe(views.get(pod)) for pod in locker_names(comparison.metadata.name, backend).values()]
-    known = [each for each in lockers if each is not None]
+    reporting = [locker for locker in lockers if locker is not None]
     return BackendStatus(
         type=backend.name,
         holds=count.holds,
@@ -91,18 +94,18 @@ def _backend(
         stale_refused=count.stale_refused,
         available_percent=count.available_percent,
         acquire_p50_ms=max(
-            (each.acquire_p50_ms for each in known if each.acquire_p50_ms is not None), default=None
+            (locker.acquire_p50_ms for locker in reporting if locker.acquire_p50_ms is not None), default=None
         ),
         acquire_p99_ms=max(
-            (each.acquire_p99_ms for each in known if each.acquire_p99_ms is not None), default=None
+            (locker.acquire_p99_ms for locker in reporting if locker.acquire_p99_ms is not None), default=None
         ),
     )
 
 
 def _by_backend(backends: Sequence[BackendStatus], what: Callable[[BackendStatus], float | None]) -> str:
-    """`redlock 1`, or `0` where no backend has any."""
-    found = [f"{each.type} {_short(number)}" for each in backends if (number := what(each))]
-    return ", ".join(found) or "0"
+    """Formats the backends' nonzero values for a column: `redlock 1`, or `0` if there are none."""
+    entries = [f"{backend.type} {_short(number)}" for backend in backends if (number := what(backend))]
+    return ", ".join(entries) or "0"
 
 
 def _short(number: float) -> str:

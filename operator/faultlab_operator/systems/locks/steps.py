@@ -31,56 +31,60 @@ EXPLANATION: Final = (
 
 
 class Step(NamedTuple):
-    """One lock with one number of clients."""
+    """How one lock performed with one number of clients."""
 
     lock: str
     clients: int
     seen: bool
     """Whether the run got as far as this step."""
     pace: Pace | None
-    """None if nobody got the lock while the step was measured."""
+    """The lock's throughput; None if nobody got the lock while the step was measured."""
 
 
 def of_clients(operations: Sequence[Operation]) -> list[Operation]:
-    """The operations of the clients that all do the same, which the holder may not."""
+    """Returns the operations of the competing clients, without those of the holder, whose workload may
+    differ.
+    """
     return [op for op in operations if str(op.last_member).endswith(f"-{CLIENTS}")]
 
 
 def measure_steps(run: SystemRun, steps: Steps) -> list[Step]:
-    """Returns them by lock, and then in the order of the spec."""
-    found, every_ns = [], round(steps.every.seconds * NS_PER_S)
+    """Returns a result for each lock and step, ordered by lock and then as in the spec."""
+    results: list[Step] = []
+    every_ns = round(steps.every.seconds * NS_PER_S)
     for lock in run.parts:
-        alike = of_clients([op for op in run.operations if op.key == lock])
+        client_operations = of_clients([op for op in run.operations if op.key == lock])
         for clients in steps.clients:
-            window, pace = step_of(alike, clients, every_ns), None
+            window, throughput = step_of(client_operations, clients, every_ns), None
             if window is not None:
-                within = [op for op in alike if window[0] <= op.start <= window[1]]
-                pace = pace_of(within, clients, measured(window, every_ns))
-            found.append(Step(lock, clients, window is not None, pace))
-    return found
+                within = [op for op in client_operations if window[0] <= op.start <= window[1]]
+                throughput = pace_of(within, clients, measured(window, every_ns))
+            results.append(Step(lock, clients, window is not None, throughput))
+    return results
 
 
 def step_table(steps: Sequence[Step]) -> TableRecord:
     rows = []
-    for lock, clients, seen, pace in steps:
-        if pace is None:
-            rows.append((lock, str(clients), "none" if seen else "not seen", "", "", "", ""))
+    for lock, clients, reached, throughput in steps:
+        if throughput is None:
+            rows.append((lock, str(clients), "none" if reached else "not seen", "", "", "", ""))
             continue
-        waits = milliseconds(pace.acquire_p50_ms), milliseconds(pace.acquire_p99_ms)
-        shares = f"{pace.fairness:.2f}", f"{pace.wakes_per_release:.1f}"
-        holds = f"{pace.holds_per_second:.{0 if pace.holds_per_second >= 10 else 1}f}"
+        waits = milliseconds(throughput.acquire_p50_ms), milliseconds(throughput.acquire_p99_ms)
+        shares = f"{throughput.fairness:.2f}", f"{throughput.wakes_per_release:.1f}"
+        holds = f"{throughput.holds_per_second:.{0 if throughput.holds_per_second >= 10 else 1}f}"
         rows.append((lock, str(clients), holds, *waits, *shares))
     return TableRecord("More and more clients want the same lock", HEADS, tuple(rows))
 
 
 def step_remarks(steps: Sequence[Step]) -> Iterator[str]:
-    """First the steps in which nothing succeeded, then how the locks differ with the most clients."""
+    """Yields a sentence on steps in which nobody got the lock, and one on fairness in the largest."""
     stalled = [step for step in steps if step.seen and step.pace is None]
     if stalled:
-        which = names([f"{step.lock} with {counted(step.clients, 'client')}" for step in stalled])
-        yield f"In the measured part of a step, no competing client got the lock at all: {which}."
+        stalled_text = names([f"{step.lock} with {counted(step.clients, 'client')}" for step in stalled])
+        yield f"In the measured part of a step, no competing client got the lock at all: {stalled_text}."
     fairness = {step.lock: step.pace.fairness for step in _most_crowded(steps) if step.pace is not None}
-    most, least = (choose(fairness, key=fairness.__getitem__, default="") for choose in (max, min))
+    most = max(fairness, key=fairness.__getitem__, default="")
+    least = min(fairness, key=fairness.__getitem__, default="")
     if fairness and f"{fairness[most]:.2f}" != f"{fairness[least]:.2f}":
         yield (
             f"With {counted(max(step.clients for step in steps), 'client')}, {most} shared the lock most "
@@ -89,12 +93,15 @@ def step_remarks(steps: Sequence[Step]) -> Iterator[str]:
 
 
 def step_figures(steps: Sequence[Step]) -> Iterator[Figure]:
-    """Each lock's throughput with the most clients."""
-    for lock, clients, seen, pace in _most_crowded(steps):
-        if seen:
+    """Yields a figure for each lock's throughput with the most clients."""
+    for lock, clients, reached, throughput in _most_crowded(steps):
+        if reached:
             label = f"Holds with {counted(clients, 'client')} ({lock})"
             yield Figure(
-                f"crowdedHolds.{lock}", label, 0 if pace is None else pace.holds_per_second, "perSecond"
+                f"crowdedHolds.{lock}",
+                label,
+                0 if throughput is None else throughput.holds_per_second,
+                "perSecond",
             )
 
 

@@ -10,7 +10,7 @@ from faultlab.history.operations import Operation
 NS_PER_S: Final = 1_000_000_000
 
 WHOLE: Final = 0.9
-"""The part of a step for which somebody has to be at work in it."""
+"""The share of a step in which clients must be active for the step to count as complete."""
 
 Window = tuple[int, int]
 """A start and an end, in nanoseconds on the history's clock."""
@@ -24,24 +24,34 @@ class Pace(NamedTuple):
     acquire_p99_ms: float
     """The 99th percentile of the time from a client's first request to the grant, including retries."""
     fairness: float
-    """Jain's index of the clients' holds: 1 if all had as many, 1/clients if one had all."""
+    """Jain's index of the clients' tenures: 1 if all had equally many, 1/clients if one had all."""
     wakes_per_release: float
     """How many waiting clients wake up per release."""
 
 
 def common_window(operations: Sequence[Operation], locks: Sequence[str]) -> tuple[int, int]:
-    """Returns the window, in nanoseconds, in which the clients of all locks were active. The lock that starts
-    first has the machine to itself for a while. Where they have no time in common the span is empty."""
-    spans = [[op for op in operations if op.key == lock] for lock in locks]
-    if not all(spans):
-        return 0, 0
-    since_ns = max(span[0].start for span in spans)
-    return since_ns, max(since_ns, min(max(op.end or op.start for op in span) for span in spans))
+    """Returns the window in which the clients of all locks were active; it is empty if there was none.
+
+    Comparisons use this window, because the lock that starts first has the machine to itself for a while.
+    """
+    starts_ns: list[int] = []
+    ends_ns: list[int] = []
+    for lock in locks:
+        lock_operations = [op for op in operations if op.key == lock]
+        if not lock_operations:
+            return 0, 0
+        starts_ns.append(lock_operations[0].start)
+        ends_ns.append(max(op.end or op.start for op in lock_operations))
+    since_ns = max(starts_ns)
+    return since_ns, max(since_ns, min(ends_ns))
 
 
 def step_of(operations: Sequence[Operation], clients: int, every_ns: int) -> Window | None:
-    """The last whole step in which so many clients of a lock were at work, or the longest if none is whole:
-    in the first one a system may still be starting. Who waits for longer does not make a step longer."""
+    """Returns the window of the last complete step with this many clients, or else of the longest; or None.
+
+    The last is preferred, because a system may still be starting in the first. A client that waits beyond a
+    step's end does not lengthen the window.
+    """
     steps = list[Window]()
     for op in operations:
         if op.f == "acquire" and op.value == clients:
@@ -58,27 +68,29 @@ def step_of(operations: Sequence[Operation], clients: int, every_ns: int) -> Win
 
 
 def measured(step: Window, every_ns: int) -> Window:
-    """The part of a step that shows how the lock goes round; all of it where that is too short to tell."""
+    """Returns the step's window without the time in which clients arrive, unless that is all of it."""
     from_ns = step[0] + round(every_ns * ARRIVING)
     return (from_ns, step[1]) if from_ns < step[1] else step
 
 
 def pace_of(operations: Sequence[Operation], clients: int, during: Window) -> Pace | None:
-    """`operations`: of `clients` that do the same, in the order of their beginning. What counts is who got
-    the lock in that span of time; None if nobody did."""
-    waits, asked_ns = list[int](), dict[int | str, int]()
-    holds, wakes = Counter[str](), 0.0
+    """Measures the grants within `during`; returns None if there were none.
+
+    `operations` are those of the competing clients, ordered by their start.
+    """
+    waits, first_request_ns = list[int](), dict[int | str, int]()
+    grants_by_client, wakes = Counter[str](), 0.0
     for op in operations:
         if op.f == WAIT:
             wakes += _share(op, during) * op.result
         if op.f != "acquire":
             continue
-        since_ns = asked_ns.setdefault(op.process, op.start)
+        since_ns = first_request_ns.setdefault(op.process, op.start)
         if op.outcome == "ok" and op.end is not None:
-            del asked_ns[op.process]
+            del first_request_ns[op.process]
             if during[0] <= op.end < during[1]:
                 waits.append(op.end - since_ns)
-                holds[op.result[0].rpartition("-")[0]] += 1
+                grants_by_client[op.result[0].rpartition("-")[0]] += 1
     if not waits:
         return None
     waits.sort()
@@ -86,19 +98,19 @@ def pace_of(operations: Sequence[Operation], clients: int, during: Window) -> Pa
         len(waits) * NS_PER_S / (during[1] - during[0]),
         waits[len(waits) // 2] / 1e6,
         waits[int(len(waits) * 0.99)] / 1e6,
-        jain([*holds.values(), *[0] * (clients - len(holds))]),
+        jain([*grants_by_client.values(), *[0] * (clients - len(grants_by_client))]),
         wakes / len(waits),
     )
 
 
 def _share(operation: Operation, during: Window) -> float:
-    """Which part of its time was in that span."""
+    """Returns the share of the operation's duration that lies within the window."""
     end_ns = operation.end or operation.start
     shared_ns = min(end_ns, during[1]) - max(operation.start, during[0])
     return max(0, shared_ns) / max(1, end_ns - operation.start)
 
 
 def jain(shares: Sequence[float]) -> float:
-    """R. Jain, D. Chiu, W. Hawe: A Quantitative Measure of Fairness (1984)."""
+    """Returns Jain's fairness index (R. Jain, D. Chiu, W. Hawe: A Quantitative Measure of Fairness, 1984)."""
     squares = sum(share * share for share in shares)
     return sum(shares) ** 2 / (len(shares) * squares) if squares else 0.0

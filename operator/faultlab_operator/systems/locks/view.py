@@ -1,4 +1,4 @@
-"""Shows the holder of each lock on the lab's page. Pure."""
+"""Shows the holder of each lock in the web UI. Pure."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -25,14 +25,17 @@ DRAWING: Final = Drawing(
 
 
 def holds(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Holds, ...]:
-    """Returns the current holds that the guard reports. Clients are polled one by one, so their answers can
-    show two holders where a lock merely changed hands, and a paused client's last answer outlives its
-    lease."""
-    found = [
-        Hold(lock, *owner_of(name), token, seen.get(LEASES, {}).get(name))
-        for view in views.values()
-        if view.reachable
-        for lock, seen in getattr(view.status, "shows", {}).items()
-        for name, token in seen.get(HOLDERS, {}).items()
-    ]
-    return (Holds(at_ms, system, tuple(found)),)
+    """Returns the current holders of the locks, as the guard reports them.
+
+    The clients' own statuses are not used. Clients are polled one by one, so they can show two holders where
+    a lock merely changed hands, and a paused client's last status outlives its lease.
+    """
+    holders: list[Hold] = []
+    for view in views.values():
+        if not view.reachable:
+            continue
+        for lock, lock_state in getattr(view.status, "shows", {}).items():
+            for name, token in lock_state.get(HOLDERS, {}).items():
+                lease = lock_state.get(LEASES, {}).get(name)
+                holders.append(Hold(lock, *owner_of(name), token, lease))
+    return (Holds(at_ms, system, tuple(holders)),)

@@ -1,4 +1,4 @@
-"""A MultiLeaderStore's part of a report: the conflicting writes, and what became of each."""
+"""A MultiLeaderStore's section of a report: the conflicting writes, and what became of each."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -28,7 +28,7 @@ _OUTCOMES: Final[Mapping[Resolution, str]] = {
 
 def account(run: SystemRun) -> ReportSection:
     """Builds the sentences, a table by site, and a table of all conflicting writes."""
-    found, counters, concurrent = _fates(run), final_counters(run.operations), siblings(run)
+    conflicting, counters, concurrent = _fates(run), final_counters(run.operations), siblings(run)
     counts = [] if counters is None else [_counted(counters)]
     sides, delivery = list(partition_remark(run)), list(_delivery(run))
     figures = list(concurrent.figures)
@@ -37,11 +37,12 @@ def account(run: SystemRun) -> ReportSection:
         figures.append(Figure("counterTotal", label, counters.total))
         figures.append(Figure("incrementsAcknowledged", "Increments acknowledged", counters.acknowledged))
     conflicts, resolved, tables = "No site reported a conflicting write.", [], []
-    if found:
-        resolved.append(_resolved(found))
-        conflicts = f"{_conflicted(found)}."
-        tables += [_by_site(found), _each(run, found)]
-    # Every run on slow links has conflicts. Where it is about something else, they are left to the story.
+    if conflicting:
+        resolved.append(_resolved(conflicting))
+        conflicts = f"{_conflicted(conflicting)}."
+        tables += [_by_site(conflicting), _each(run, conflicting)]
+    # Every run on slow links has conflicts. If the scenario is about something else, only the story mentions
+    # them.
     if is_about(run, "noConflicts", "writesConflicted"):
         remarks = [*sides, *counts, *(concurrent.remarks or resolved)]
     else:
@@ -55,17 +56,17 @@ def account(run: SystemRun) -> ReportSection:
 
 
 def no_conflicts(run: SystemRun) -> CheckOutcome:
-    """The proof is the first conflicting writes to one key."""
-    found, writes = _fates(run), sum(op.is_write and op.outcome == "ok" for op in run.operations)
-    figures = (Figure("writesConflicted", "Conflicting writes", len(found), harm=True),)
-    if not found:
+    """Reports a violation if any writes conflicted. The proof is the first conflicting writes to one key."""
+    conflicting, writes = _fates(run), sum(op.is_write and op.outcome == "ok" for op in run.operations)
+    figures = (Figure("writesConflicted", "Conflicting writes", len(conflicting), harm=True),)
+    if not conflicting:
         return CheckOutcome(writes, figures=figures)
-    operations = _operations(run, found)
-    first = [fate for fate in found if fate.write.key == found[0].write.key][:4]
+    operations = _operations(run, conflicting)
+    first = [fate for fate in conflicting if fate.write.key == conflicting[0].write.key][:4]
     proof = list(_operations(run, first).values())
-    onsets = sorted(op.start for fate in found if (op := operations.get(fate.write.timestamp)))
-    damage = Damage(len(found), "count", _conflicted(found), tuple(onsets))
-    message = f"{damage.clause}; the first was to {found[0].write.key} at {found[0].write.site}"
+    onsets = sorted(op.start for fate in conflicting if (op := operations.get(fate.write.timestamp)))
+    damage = Damage(len(conflicting), "count", _conflicted(conflicting), tuple(onsets))
+    message = f"{damage.clause}; the first was to {conflicting[0].write.key} at {conflicting[0].write.site}"
     return CheckOutcome(writes, Violation(message, proof, damage), figures)
 
 
@@ -74,9 +75,16 @@ def _fates(run: SystemRun) -> list[Fate]:
 
 
 def _operations(run: SystemRun, found: Sequence[Fate]) -> dict[int, Operation]:
-    """Finds these writes and their winners in the history, by timestamp. Those without a reply are absent."""
-    wanted = {write.timestamp for fate in found for write in (fate.write, fate.winner) if write}
-    return {op.version: op for op in run.operations if op.is_write and op.version and op.version in wanted}
+    """Returns the operations of these writes and of their winners, by timestamp.
+
+    Unanswered ones are missing.
+    """
+    timestamps: set[int] = set()
+    for fate in found:
+        timestamps.update(write.timestamp for write in (fate.write, fate.winner) if write)
+    return {
+        op.version: op for op in run.operations if op.is_write and op.version and op.version in timestamps
+    }
 
 
 def _conflicted(found: Sequence[Fate]) -> str:
@@ -89,10 +97,12 @@ def _resolved(found: Sequence[Fate]) -> str:
         return "The sites merged all conflicting writes, so each of them counts."
     if counts["kept"] == len(found):
         return "The sites kept all conflicting writes as siblings."
-    clauses = []
+    clauses: list[str] = []
     for outcome, text in _OUTCOMES.items():
         if count := counts[outcome]:
-            verb = "" if outcome in ("won", "lost") else "was " if count == 1 else "were "
+            verb = "was " if count == 1 else "were "
+            if outcome in ("won", "lost"):
+                verb = ""
             clauses.append(f"{count:,} {verb}{text}")
     return f"Of the conflicting writes, {names(clauses)}."
 
@@ -113,11 +123,11 @@ def _delivery(run: SystemRun) -> Iterator[str]:
 
 def _by_site(found: Sequence[Fate]) -> TableRecord:
     counts = Counter((fate.write.site, fate.outcome) for fate in found)
-    rows = tuple(
-        (site, *(f"{counts[site, outcome]:,}" for outcome in _OUTCOMES))
-        for site in sorted({site for site, _ in counts})
-    )
-    return TableRecord("Conflicting writes by site", ("conflicting writes of", *_OUTCOMES), rows)
+    rows: list[tuple[str, ...]] = []
+    for site in sorted({site for site, _ in counts}):
+        cells = [f"{counts[site, outcome]:,}" for outcome in _OUTCOMES]
+        rows.append((site, *cells))
+    return TableRecord("Conflicting writes by site", ("conflicting writes of", *_OUTCOMES), tuple(rows))
 
 
 def _each(run: SystemRun, found: Sequence[Fate]) -> TableRecord:
@@ -128,9 +138,9 @@ def _each(run: SystemRun, found: Sequence[Fate]) -> TableRecord:
         op = operations.get(fate.write.timestamp)
         when = (f"#{op.index}", seconds(op.start)) if op else ("-", "-")
         rows.append((*when, fate.write.site, fate.write.key, _request(op), _fate(fate, operations)))
-    which = "each conflicting write" if shown == found else f"the first {MAX_ROWS:,} conflicting writes"
+    scope = "each conflicting write" if shown == found else f"the first {MAX_ROWS:,} conflicting writes"
     heads = ("operation", "at", "site", "key", "write", "outcome")
-    return TableRecord(f"What became of {which}", heads, tuple(rows), folded=True)
+    return TableRecord(f"What became of {scope}", heads, tuple(rows), folded=True)
 
 
 def _request(op: Operation | None) -> str:

@@ -20,11 +20,11 @@ class Fate(NamedTuple):
     rivals: tuple[str, ...]
     """The sites that had written its key by the time it arrived."""
     winner: Write | None = None
-    """For a write that lost: the one that displaced it."""
+    """The write that displaced this one, if it lost."""
 
 
 def fates(events: Iterable[RunEvent], conflicts: str) -> list[Fate]:
-    """Returns them by timestamp. `conflicts` is the store's setting."""
+    """Returns the outcome of each conflicting write, by timestamp. `conflicts` is the store's setting."""
     rivals: dict[Write, set[str]] = defaultdict(set)
     for event, reported in with_facts(events, Conflicts):
         for write in reported.writes:
@@ -32,22 +32,24 @@ def fates(events: Iterable[RunEvent], conflicts: str) -> list[Fate]:
     by_key: dict[str, list[Write]] = defaultdict(list)
     for write in sorted(rivals, key=lambda write: -write.timestamp):
         by_key[write.key].append(write)
-    found = [
-        Fate(write, outcome, tuple(sorted(rivals[write])), winner)
-        for writes in by_key.values()
-        for write, outcome, winner in _resolve(writes, conflicts)
-    ]
-    return sorted(found, key=lambda fate: fate.write.timestamp)
+    outcomes: list[Fate] = []
+    for key_writes in by_key.values():
+        for write, outcome, winner in _resolve(key_writes, conflicts):
+            outcomes.append(Fate(write, outcome, tuple(sorted(rivals[write])), winner))
+    return sorted(outcomes, key=lambda fate: fate.write.timestamp)
 
 
 def _resolve(newest_first: list[Write], conflicts: str) -> Iterator[tuple[Write, Resolution, Write | None]]:
-    """With last-writer-wins the final value goes back to its base, that to its own, and so on. The writes on
-    this chain won, and those that it skips are lost."""
-    typed = min(newest_first, key=lambda write: write.type)  # As the sites decide between data types.
+    """Yields (write, resolution, winner) for the conflicting writes of one key.
+
+    With last-writer-wins, the final value was based on an earlier write, that write on another, and so on.
+    The writes on this chain won, and those that it skips are lost.
+    """
+    type_winner = min(newest_first, key=lambda write: write.type)  # As the sites decide between data types.
     winner = None
     for write in newest_first:
-        if write.type != typed.type:
-            yield write, "lost", typed
+        if write.type != type_winner.type:
+            yield write, "lost", type_winner
         elif write.type != "value":
             yield write, "merged", None
         elif conflicts == "keepBoth":

@@ -8,16 +8,18 @@ from faultlab.history.operations import Operation
 
 
 class Counters(NamedTuple):
+    """The final values of a run's counters, beside the increments that clients sent."""
+
     keys: int
     total: int
-    """The sum of their final values."""
+    """The sum of the counters' final values."""
     acknowledged: int
     unknown: int
     """Increments that may or may not have happened."""
 
 
 def final_counters(operations: Sequence[Operation]) -> Counters | None:
-    """Returns None unless every counter was read after the last write, and all those reads agree."""
+    """Returns the totals; None unless every counter was read after the last write, and those reads agree."""
     keys: set[str | None] = set()
     acknowledged = unknown = quiet_ns = 0
     for op in operations:
@@ -34,6 +36,6 @@ def final_counters(operations: Sequence[Operation]) -> Counters | None:
         if op.key in keys and not op.is_write and op.outcome == "ok" and op.start > quiet_ns:
             final[op.key][op.last_member] = int(op.result or 0)
     values = [set(final[key].values()) for key in keys]
-    if any(len(seen) != 1 for seen in values):
+    if any(len(key_values) != 1 for key_values in values):
         return None
-    return Counters(len(keys), sum(seen.pop() for seen in values), acknowledged, unknown)
+    return Counters(len(keys), sum(key_values.pop() for key_values in values), acknowledged, unknown)

@@ -1,4 +1,4 @@
-"""PaxosGroup: a group that agrees on one value; its members are made as those of any small system."""
+"""PaxosGroup: a group of proposers, acceptors and learners that agrees on one value."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -21,15 +21,15 @@ def _plan(spec: PaxosGroupSpec) -> Plan:
 
 
 def single_value_chosen(events: Sequence[RunEvent]) -> CheckOutcome:
-    """Two `ValueChosen` with different values, from any members."""
+    """Reports a violation if any members learned that different values were chosen."""
     learned = list(with_facts(events, ChosenValue))
     by_value: dict[str, RunEvent] = {}
     for event, chosen in learned:
         by_value.setdefault(chosen.value, event)
     if len(by_value) < 2:
         return CheckOutcome(len(learned))
-    (one, first), (other, second), *others = by_value.items()
-    message = f"{first.subject} has learned {one!r}, and {second.subject} {other!r}"
+    (first_value, first), (second_value, second), *others = by_value.items()
+    message = f"{first.subject} has learned {first_value!r}, and {second.subject} {second_value!r}"
     more = f" (and {len(others)} more were learned)" if others else ""
     damage = Damage(
         len(by_value), "count", f"{len(by_value)} different values were chosen", onsets([second.time_ns])
@@ -47,8 +47,8 @@ def _account(run: SystemRun) -> ReportSection:
         return ReportSection(
             story=(f"Members learned different values: {', '.join(map(repr, values[:4]))}.",)
         )
-    who = "1 member" if len(learned) == 1 else f"{len({event.subject for event, _ in learned})} members"
-    return ReportSection(story=(f"{values[0]!r} was chosen, as {who} learned.",))
+    learners = "1 member" if len(learned) == 1 else f"{len({event.subject for event, _ in learned})} members"
+    return ReportSection(story=(f"{values[0]!r} was chosen, as {learners} learned.",))
 
 
 CHECKS: Final = (

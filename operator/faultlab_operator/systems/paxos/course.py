@@ -8,7 +8,9 @@ from faultlab_operator.systems.course import CLIENTS, FinishedRun, Moment, Teach
 
 
 def _moments(run: FinishedRun) -> Iterator[Moment]:
-    """The first proposal that was answered with another's value, and the first with a third value."""
+    """Yields a cue for the first proposal that got another client's value, and for the next with a third
+    value.
+    """
     answered = [op for op in run.operations if op.f == "propose" and op.outcome == "ok"]
     answered.sort(key=lambda op: op.completed or 0)
     first = next((op for op in answered if op.result != op.value), None)

@@ -1,4 +1,4 @@
-"""ReplicatedStore: PostgreSQL with one leader and replicas, and a keeper beside each server."""
+"""ReplicatedStore: PostgreSQL with one leader and replicas, and a failover agent beside each server."""
 
 from typing import TYPE_CHECKING, Final
 

@@ -1,4 +1,4 @@
-"""A ReplicatedStore's part of a report: what became of the writes around a failover."""
+"""A ReplicatedStore's section of a report: what became of the writes around a failover."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -26,14 +26,15 @@ _MOST_ROWS: Final = 10
 
 
 def account(run: SystemRun) -> ReportSection:
-    """Only appends can be followed one by one, so most of this needs a load that has them."""
+    """Returns the report's section. Most of it needs a load with appends, which can be traced one by one."""
     writes = acknowledged(run)
     lost = sorted(missing_everywhere(run, writes), key=lambda write: write.completed or 0)
-    seen = [(write, read) for write, read in read_then_lost(run) if write.outcome != "ok"]
-    split, waited, cancelled = list(_split(run)), list(_waited(run)), list(_cancelled(seen))
+    read_but_lost = [(write, read) for write, read in read_then_lost(run) if write.outcome != "ok"]
+    split, waited, cancelled = list(_split(run)), list(_waited(run)), list(_cancelled(read_but_lost))
     missed, why_lost = list(_missed_own(run, lost)), list(_why_lost(run, lost))
-    tables = (_leaders_table(run, writes), _lost_table(lost), _seen_table(seen))
-    # Where the first sentence gives a size, a check's damage has that already; the others explain it.
+    tables = (_leaders_table(run, writes), _lost_table(lost), _seen_table(read_but_lost))
+    # `[1:]` drops a first sentence that gives a size, which a check's damage already states. The other
+    # sentences explain it.
     remarks = [
         *split,
         *_unmerged(run),
@@ -52,7 +53,7 @@ def account(run: SystemRun) -> ReportSection:
 
 
 def _split(run: SystemRun) -> Iterator[str]:
-    """Tells of the split with the most writes."""
+    """Yields a sentence on the split brain with the most writes, if there was one."""
     split = max(splits(run), key=lambda split: len(split.writes), default=None)
     if split is None:
         return
@@ -68,7 +69,9 @@ def _split(run: SystemRun) -> Iterator[str]:
 
 def _lacks(run: SystemRun) -> Iterator[str]:
     if lacking := diverged(run):
-        lacks = [f"{name} lacks {counted(len(some), 'acknowledged write')}" for name, some in lacking.items()]
+        lacks = [
+            f"{name} lacks {counted(len(missing), 'acknowledged write')}" for name, missing in lacking.items()
+        ]
         yield f"The leaders ended with different data: {names(lacks)}."
 
 
@@ -78,14 +81,17 @@ def _unmerged(run: SystemRun) -> Iterator[str]:
 
 
 def _fenced(run: SystemRun) -> Iterator[str]:
-    ended = [facts for event, facts in with_facts(run.events, Fencing) if event.type == "Fenced"]
-    if ended:
-        members = sorted({member for facts in ended for member in facts.members})
+    fencings = [facts for event, facts in with_facts(run.events, Fencing) if event.type == "Fenced"]
+    if fencings:
+        fenced: set[str] = set()
+        for facts in fencings:
+            fenced.update(facts.members)
+        members = sorted(fenced)
         yield f"No successor was promoted until {was(members)} fenced, by ending the pod."
 
 
 def _waited(run: SystemRun) -> Iterator[str]:
-    """During a failover the story has the outage already."""
+    """Yields sentences on the longest write stall, except after a failover, which the story covers."""
     stall = longest_stall(run)
     promoted = any(event.type == "LeaderElected" and (event.time_ns or 0) > 0 for event in run.events)
     if stall is None or promoted:
@@ -96,8 +102,8 @@ def _waited(run: SystemRun) -> Iterator[str]:
     unknown = [op for op in stall.writes if op.outcome == "info" and op.f == "append"]
     if unknown and final_lists(run):
         kept = len(unknown) - len(missing_everywhere(run, unknown))
-        some = "all" if kept == len(unknown) > 1 else f"{kept:,}"
-        yield f"Clients gave up on {counted(len(unknown), 'write')}, {some} of which took effect anyway."
+        kept_text = "all" if kept == len(unknown) > 1 else f"{kept:,}"
+        yield f"Clients gave up on {counted(len(unknown), 'write')}, {kept_text} of which took effect anyway."
 
 
 def _cancelled(seen: Sequence[tuple[Operation, Operation]]) -> Iterator[str]:
@@ -111,19 +117,19 @@ def _cancelled(seen: Sequence[tuple[Operation, Operation]]) -> Iterator[str]:
 
 
 def _missed_own(run: SystemRun, lost: Sequence[Operation]) -> Iterator[str]:
-    """Counts reads at a member that never led, which lack the same client's last append to that list."""
+    """Yields sentences if reads at a member that never led lacked the same client's last append."""
     leaders = {event.subject for event in run.events if event.type == "LeaderElected"}
     gone = {write.index for write in lost}
     latest: dict[tuple[object, str | None], str] = {}
     count = 0
     for op in run.operations:
-        own = op.process if op.session is None else op.session, op.key
+        client_and_key = op.process if op.session is None else op.session, op.key
         if op.outcome != "ok" or op.index in gone:
             continue
         if op.f == "append":
-            latest[own] = op.value
-        elif own in latest and op.last_member not in leaders:
-            count += latest[own] not in shown(op)
+            latest[client_and_key] = op.value
+        elif client_and_key in latest and op.last_member not in leaders:
+            count += latest[client_and_key] not in shown(op)
     if count:
         yield f"In {counted(count, 'read')} at a replica, a client missed a write of its own."
         yield "Clients read at a replica that had not yet replayed writes which the leader had acknowledged."
@@ -135,16 +141,17 @@ def _why_lost(run: SystemRun, lost: Sequence[Operation]) -> Iterator[str]:
 
 
 def _repairs(run: SystemRun) -> Iterator[Sentence]:
+    """Yields a timed sentence for each fencing, and for each member that replaced its data with a copy."""
     replaced: set[tuple[str | None, str]] = set()
     for event in run.events:
         if event.time_ns is None or event.time_ns < 0:
             continue
         at, fencing, copy = seconds(event.time_ns), facts_of(event, Fencing), facts_of(event, DataReplaced)
-        ended = names(fencing.members) if fencing else ""
+        fenced_names = names(fencing.members) if fencing else ""
         if fencing and event.type == "FencingRequested":
-            text = f"{event.subject} won the election at {at}, and asked to have {ended} fenced."
+            text = f"{event.subject} won the election at {at}, and asked to have {fenced_names} fenced."
         elif fencing:
-            text = f"At {at} the pod of {ended} had been ended, so it could take no more writes."
+            text = f"At {at} the pod of {fenced_names} had been ended, so it could take no more writes."
         elif copy and (event.subject, copy.source) not in replaced:
             replaced.add((event.subject, copy.source))
             text = f"At {at} {event.subject} began to replace its data with a copy from {copy.source}."
@@ -156,9 +163,11 @@ def _repairs(run: SystemRun) -> Iterator[Sentence]:
 def _leaders_table(run: SystemRun, writes: Sequence[Operation]) -> TableRecord:
     appends = [write for write in writes if write.f == "append"]
     rows = []
-    for member, lacks in diverged(run).items():
-        example = f"{value_of(lacks[0])} in {lacks[0].key}, at {seconds(lacks[0].start)}" if lacks else "-"
-        rows.append((member, f"{len(appends) - len(lacks):,}", f"{len(lacks):,}", example))
+    for member, missing in diverged(run).items():
+        example = (
+            f"{value_of(missing[0])} in {missing[0].key}, at {seconds(missing[0].start)}" if missing else "-"
+        )
+        rows.append((member, f"{len(appends) - len(missing):,}", f"{len(missing):,}", example))
     heads = ("leader", "writes that it has", "writes that it lacks", "the first of those")
     return TableRecord("Acknowledged writes at each leader in the end", heads, tuple(rows))
 

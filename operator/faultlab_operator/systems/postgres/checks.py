@@ -3,6 +3,7 @@
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable
+from itertools import chain
 from typing import Final, NamedTuple
 
 from faultlab.contract.lesson import Damage, Figure
@@ -14,7 +15,7 @@ from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.postgres.leaders import Split, split_ns, splits
 
 STALL_NS: Final = 3 * NS_PER_S
-"""A wait that no slow disk or busy machine explains."""
+"""The shortest wait that counts as a stall: no slow disk or busy machine explains it."""
 
 
 def acknowledged(run: SystemRun) -> list[Operation]:
@@ -22,28 +23,32 @@ def acknowledged(run: SystemRun) -> list[Operation]:
 
 
 def shown(read: Operation) -> set[str]:
-    """The appended values that a read returned, each with its comma."""
+    """Returns the appended values that a read returned, each with its comma."""
     return {f"{value}," for value in str(read.result or "").split(",") if value}
 
 
 def final_lists(run: SystemRun) -> dict[str, dict[str | None, set[str]]]:
-    """What each member returned for each list, of the reads after the last write. All start at a leader."""
+    """Returns the values of each list by member and key, from the reads after the last write.
+
+    All of these reads start at a leader.
+    """
     writes = [op for op in run.operations if op.is_write]
     lists = {op.key for op in writes if op.f == "append"}
     quiet_ns = max((op.completed or op.start for op in writes), default=0)
-    found: dict[str, dict[str | None, set[str]]] = defaultdict(dict)
+    by_member: dict[str, dict[str | None, set[str]]] = defaultdict(dict)
     for op in run.operations:
         if not op.is_write and op.outcome == "ok" and op.start > quiet_ns and op.key in lists:
-            found[str(op.last_member)][op.key] = shown(op)
-    return dict(found)
+            by_member[str(op.last_member)][op.key] = shown(op)
+    return dict(by_member)
 
 
 def missing_at(lists: dict[str | None, set[str]], appends: Iterable[Operation]) -> list[Operation]:
-    """The appends that these lists lack; a list that was not read proves nothing."""
+    """Returns the appends that these lists lack. Appends to a list that was not read are not counted."""
     return [op for op in appends if op.f == "append" and op.key in lists and op.value not in lists[op.key]]
 
 
 def missing_everywhere(run: SystemRun, appends: Iterable[Operation]) -> list[Operation]:
+    """Returns the appends that no member's final lists contain."""
     merged: dict[str | None, set[str]] = defaultdict(set)
     for lists in final_lists(run).values():
         for key, values in lists.items():
@@ -52,7 +57,7 @@ def missing_everywhere(run: SystemRun, appends: Iterable[Operation]) -> list[Ope
 
 
 def diverged(run: SystemRun) -> dict[str, list[Operation]]:
-    """The acknowledged appends that each leader lacks, by name, if a split brain lasted to the end."""
+    """Returns the acknowledged appends that each leader lacks, if a split brain lasted to the end."""
     if not splits(run):
         return {}
     final, writes = final_lists(run), acknowledged(run)
@@ -62,29 +67,36 @@ def diverged(run: SystemRun) -> dict[str, list[Operation]]:
 
 
 def single_leader(run: SystemRun) -> CheckOutcome:
-    """The damage is the time with two leaders; it begins with each write that the replaced one took."""
-    writes, found, lacking = acknowledged(run), splits(run), diverged(run)
-    deposed = sorted((write for split in found for write in split.writes), key=lambda write: write.start)
-    length_ms = split_ns(found) / NS_PER_MS
+    """Reports a violation if a leader acknowledged writes after it had been replaced.
+
+    The damage is the time with two leaders, and its onsets are the writes that the replaced leader took.
+    """
+    writes, split_brains, lacking = acknowledged(run), splits(run), diverged(run)
+    late_writes: list[Operation] = []
+    for split in split_brains:
+        late_writes += split.writes
+    deposed_writes = sorted(late_writes, key=lambda write: write.start)
+    length_ms = split_ns(split_brains) / NS_PER_MS
     figures = [
         Figure("splitBrain", "Time with two leaders", length_ms, "ms", harm=True),
-        Figure("writesAtReplacedLeader", "Writes to a replaced leader", len(deposed), harm=True),
+        Figure("writesAtReplacedLeader", "Writes to a replaced leader", len(deposed_writes), harm=True),
     ]
     if final_lists(run):
-        apart = {write.index for some in lacking.values() for write in some}
-        figures.insert(
-            0, Figure("writesDiverged", "Writes that differ between leaders", len(apart), harm=True)
-        )
-    if not found:
+        diverged_indexes: set[int] = set()
+        for missing in lacking.values():
+            diverged_indexes.update(write.index for write in missing)
+        label = "Writes that differ between leaders"
+        figures.insert(0, Figure("writesDiverged", label, len(diverged_indexes), harm=True))
+    if not split_brains:
         return CheckOutcome(len(writes), figures=tuple(figures) if writes else ())
     message = (
-        f"{counted(len(deposed), 'write')} went to a leader that had been replaced; at "
-        f"{seconds(deposed[0].start)} {found[0].leader} acknowledged one although {found[0].successor} had "
-        "been promoted"
+        f"{counted(len(deposed_writes), 'write')} went to a leader that had been replaced; at "
+        f"{seconds(deposed_writes[0].start)} {split_brains[0].leader} acknowledged one although "
+        f"{split_brains[0].successor} had been promoted"
     )
-    clause = _split_clause(found, writes, lacking)
-    damage = Damage(length_ms, "ms", clause, tuple(write.start for write in deposed))
-    return CheckOutcome(len(writes), Violation(message, deposed, damage), tuple(figures))
+    clause = _split_clause(split_brains, writes, lacking)
+    damage = Damage(length_ms, "ms", clause, tuple(write.start for write in deposed_writes))
+    return CheckOutcome(len(writes), Violation(message, deposed_writes, damage), tuple(figures))
 
 
 def _split_clause(found: list[Split], writes: list[Operation], lacking: dict[str, list[Operation]]) -> str:
@@ -94,7 +106,8 @@ def _split_clause(found: list[Split], writes: list[Operation], lacking: dict[str
     clause = f"{'several' if len(lacking) > 2 else 'two'} leaders took writes at once for {length}"
     if not lacking:
         return clause
-    return f"{clause}, and lack {names([f'{len(some):,}' for some in lacking.values()])} acknowledged writes"
+    counts = [f"{len(missing):,}" for missing in lacking.values()]
+    return f"{clause}, and lack {names(counts)} acknowledged writes"
 
 
 def _others_took_writes(split: Split, writes: list[Operation]) -> bool:
@@ -103,19 +116,26 @@ def _others_took_writes(split: Split, writes: list[Operation]) -> bool:
 
 
 def read_then_lost(run: SystemRun) -> list[tuple[Operation, Operation]]:
-    """Appends that are gone in the end, each with the first read that returned it."""
+    """Returns (append, read) for each lost append, with the first read that returned it."""
     lost = {(op.key, op.value): op for op in missing_everywhere(run, run.operations)}
     keys = {key for key, _ in lost}
     pairs: list[tuple[Operation, Operation]] = []
     for read in run.operations:
         if not read.is_write and read.outcome == "ok" and read.key in keys:
-            pairs += [(lost.pop((read.key, each)), read) for each in shown(read) if (read.key, each) in lost]
+            pairs += [
+                (lost.pop((read.key, value)), read) for value in shown(read) if (read.key, value) in lost
+            ]
     return sorted(pairs, key=lambda pair: (pair[1].start, pair[0].start))
 
 
 def observed_writes_kept(run: SystemRun) -> CheckOutcome:
-    """Judges appends only: a register's later writes hide its earlier ones."""
-    checked = sum(len(values) for lists in final_lists(run).values() for values in lists.values())
+    """Reports a violation if an append that a client had read is gone in the end.
+
+    Only appends are judged, because a register's later writes hide its earlier ones.
+    """
+    checked = 0
+    for lists in final_lists(run).values():
+        checked += sum(map(len, lists.values()))
     pairs = read_then_lost(run)
     figures = (Figure("observedWritesLost", "Writes read and then lost", len(pairs), harm=True),)
     if not pairs:
@@ -130,16 +150,17 @@ def observed_writes_kept(run: SystemRun) -> CheckOutcome:
     )
     starts_ns = tuple(sorted(write.start for write, _ in pairs))
     damage = Damage(len(pairs), "count", clause, starts_ns, may_precede_fault=True)
-    return CheckOutcome(checked, Violation(message, [op for pair in pairs for op in pair], damage), figures)
+    proof = list(chain.from_iterable(pairs))
+    return CheckOutcome(checked, Violation(message, proof, damage), figures)
 
 
 class Stall(NamedTuple):
-    """A time from the start of a write that was left waiting until any write succeeded."""
+    """The time from the start of a write that was left waiting until any write succeeded."""
 
     start_ns: int
     end_ns: int
     writes: list[Operation]
-    """Those that began in it and were not refused."""
+    """The writes that began during the stall and were not refused."""
 
     @property
     def length_ns(self) -> int:
@@ -147,30 +168,33 @@ class Stall(NamedTuple):
 
 
 def longest_stall(run: SystemRun) -> Stall | None:
-    """Returns the longest wait, if it lasted STALL_NS."""
+    """Returns the longest wait for a write, or None if it was shorter than `STALL_NS`."""
     longest = _longest_wait(run)
     return longest if longest and longest.length_ns >= STALL_NS else None
 
 
 def _longest_wait(run: SystemRun) -> Stall | None:
     successes = sorted(op.completed or op.start for op in acknowledged(run))
+    # Group the writes by the index of the first success at or after their start.
     waiting: dict[int, list[Operation]] = defaultdict(list)
     for op in run.operations:
         if op.is_write and op.outcome != "fail":
             waiting[bisect_left(successes, op.start)].append(op)
-    stalls = [
-        Stall(
-            writes[0].start,
-            successes[at] if at < len(successes) else max(op.completed or op.start for op in writes),
-            writes,
-        )
-        for at, writes in waiting.items()
-    ]
+    stalls: list[Stall] = []
+    for index, writes in waiting.items():
+        if index < len(successes):
+            end_ns = successes[index]
+        else:
+            end_ns = max(op.completed or op.start for op in writes)
+        stalls.append(Stall(writes[0].start, end_ns, writes))
     return max(stalls, key=lambda stall: stall.length_ns, default=None)
 
 
 def writes_never_stall(run: SystemRun) -> CheckOutcome:
-    """The figure is the longest wait, however short."""
+    """Reports a violation if writes waited `STALL_NS` or longer.
+
+    The figure is the longest wait in any case.
+    """
     checked, wait = sum(op.is_write for op in run.operations), _longest_wait(run)
     if wait is None:
         return CheckOutcome(checked)

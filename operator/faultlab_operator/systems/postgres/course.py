@@ -32,30 +32,34 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
     facts |= {fact: round(count) for name, fact in _COUNTS.items() if (count := run.figure(name)) is not None}
     if (aborted := run.figure("transactionsAborted")) is not None:
         facts["aborted_percent"] = round(100 * aborted, 1)
-    for check in (each for each in run.verdict.checks if each.check == "serializable"):
-        facts["serializable"] = check.damage is None
+    for check in run.verdict.checks:
+        if check.check == "serializable":
+            facts["serializable"] = check.damage is None
     return facts
 
 
 def _of_transactions(run: FinishedRun) -> Iterator[Moment]:
-    for check in (each for each in run.verdict.checks if each.check in _OF_ISOLATION):
-        found = check.damage.clause if check.damage else "no anomaly occurred"
-        end_ns = max(operation.completed or operation.start for operation in run.operations)
-        yield Moment(end_ns, f"The lab examines all transactions: {found}.")
+    for check in run.verdict.checks:
+        if check.check in _OF_ISOLATION:
+            finding = check.damage.clause if check.damage else "no anomaly occurred"
+            end_ns = max(operation.completed or operation.start for operation in run.operations)
+            yield Moment(end_ns, f"The lab examines all transactions: {finding}.")
 
 
 def _moments(run: FinishedRun) -> Iterator[Moment]:
     yield from _of_transactions(run)
     by_timeout = (run.spec.get("failover") or {}).get("mode") == "timeout"
-    words = {
+    action_by_role = {
         "candidate": "promotes itself" if by_timeout else "asks the others for their votes",
         "replica": "stops taking writes",
     }
     since_ns = run.fault[0] if run.fault else 0
-    changes = [each for each in run.events if each.type == "RoleChanged" and (each.time_ns or 0) > since_ns]
-    for event in [change for change in changes if change.role in words][:4]:
+    changes = [
+        event for event in run.events if event.type == "RoleChanged" and (event.time_ns or 0) > since_ns
+    ]
+    for event in [change for change in changes if change.role in action_by_role][:4]:
         if not _is_killed(run, event):
-            yield Moment(event.time_ns or 0, f"{event.subject} {words[event.role or '']}.")
+            yield Moment(event.time_ns or 0, f"{event.subject} {action_by_role[event.role or '']}.")
     if diverged := run.figure("writesDiverged"):
         yield Moment(
             max(operation.completed or operation.start for operation in run.operations),
@@ -65,7 +69,10 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
 
 
 def _is_killed(run: FinishedRun, event: RunEvent) -> bool:
-    """The keeper outlives its server, and reports what the picture shows already."""
+    """Returns whether the event's member was killed at that time.
+
+    The failover agent outlives its server, and then reports what the diagram already shows.
+    """
     return any(
         fault.start_ns <= (event.time_ns or 0) < fault.end_ns
         for fault in run.faults

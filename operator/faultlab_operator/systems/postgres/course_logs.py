@@ -26,22 +26,22 @@ _NOTE: Final = (
 
 class _Position(NamedTuple):
     epoch: str
-    """`TERM/LEADER` of the last part of the log."""
+    """`TERM/LEADER` of the log's last segment."""
     writes: int
 
 
 _Reports = Mapping[str, list[tuple[int, Progress]]]
-"""By member, each with its time."""
+"""Each member's progress reports, as (time in ns, progress)."""
 
 
 def caption(run: FinishedRun, member: str, at_ns: int) -> str:
-    """How many writes the server has."""
+    """Returns roughly how many writes the server has at this time, as text."""
     position = _positions(_reports(run), at_ns).get(member)
     return "" if position is None else f"~{position.writes:,} writes"
 
 
 def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
-    """The logs side by side and, once the fault has begun, the answers to the writes since."""
+    """Yields the servers' logs side by side and, once the fault has begun, the outcomes of later writes."""
     reports = _reports(run)
     if len(reports) > 1:
         yield Logs(title="Each server's log", note=_NOTE, logs=tuple(_logs(reports, at_ns)))
@@ -59,14 +59,14 @@ def _reports(run: FinishedRun) -> _Reports:
 
 
 def _position(reports: _Reports, member: str, at_ns: int) -> _Position | None:
-    """Estimates a position between two reports. None before the first."""
-    own = reports.get(member, [])
-    number = bisect_right(own, at_ns, key=lambda report: report[0])
-    if number == 0:
+    """Estimates a member's log position at a time between two of its reports; None before the first."""
+    member_reports = reports.get(member, [])
+    index = bisect_right(member_reports, at_ns, key=lambda report: report[0])
+    if index == 0:
         return None
-    before_ns, before = own[number - 1]
+    before_ns, before = member_reports[index - 1]
     epoch, writes = before.epoch or "", before.writes or 0
-    after_ns, after = own[min(number, len(own) - 1)]
+    after_ns, after = member_reports[min(index, len(member_reports) - 1)]
     # After a longer silence, the log began to grow only shortly before the next report.
     since_ns = max(before_ns, after_ns - _REPORTS_APART_NS)
     if after.epoch != epoch or not since_ns < at_ns < after_ns:
@@ -86,9 +86,15 @@ def _leader_of(epoch: str) -> str:
 
 
 def _positions(reports: _Reports, at_ns: int) -> dict[str, _Position]:
-    """Members report at different times, and a replica must not seem to be ahead of its leader for that."""
-    positions = {member: found for member in sorted(reports) if (found := _position(reports, member, at_ns))}
-    # Whatever a replica has, the leader of its epoch has had before.
+    """Estimates every member's log position at a time.
+
+    Members report at different times, so a leader is moved up wherever a replica would seem to be ahead of
+    it.
+    """
+    positions = {
+        member: estimate for member in sorted(reports) if (estimate := _position(reports, member, at_ns))
+    }
+    # Whatever a replica has, the leader of its epoch had first.
     for position in list(positions.values()):
         leader = _leader_of(position.epoch)
         if leader in positions and positions[leader].epoch == position.epoch:
@@ -97,50 +103,55 @@ def _positions(reports: _Reports, at_ns: int) -> dict[str, _Position]:
 
 
 def _logs(reports: _Reports, at_ns: int) -> Iterator[Log]:
-    promotions = {
-        progress.epoch: _Position(progress.parent, progress.writes_at_promotion)
-        for own in reports.values()
-        for _, progress in own
-        if progress.epoch and progress.parent and progress.writes_at_promotion is not None
+    promotions: dict[str, _Position] = {}
+    for member_reports in reports.values():
+        for _, progress in member_reports:
+            if progress.epoch and progress.parent and progress.writes_at_promotion is not None:
+                promotions[progress.epoch] = _Position(progress.parent, progress.writes_at_promotion)
+    segments_by_member = {
+        member: _parts(position, promotions) for member, position in _positions(reports, at_ns).items()
     }
-    parts = {member: _parts(position, promotions) for member, position in _positions(reports, at_ns).items()}
-    ends = sorted({0, *(part.writes for own in parts.values() for part in own)})
-    for member, own in parts.items():
-        entries = []
-        for before, last in pairwise(ends):
-            if epoch := _epoch_of(own, last):
-                copies = sum(_epoch_of(other, last) == epoch for other in parts.values())
-                text, term = (
-                    "" if copies > 1 else f"~{last - before:,} only here",
-                    int(epoch.partition("/")[0]),
-                )
+    # All logs are cut wherever any segment ends, so that their entries line up.
+    ends = {0}
+    for segments in segments_by_member.values():
+        ends.update(segment.writes for segment in segments)
+    for member, segments in segments_by_member.items():
+        entries: list[Entry] = []
+        for before, last in pairwise(sorted(ends)):
+            if epoch := _epoch_of(segments, last):
+                copies = sum(_epoch_of(other, last) == epoch for other in segments_by_member.values())
+                text = "" if copies > 1 else f"~{last - before:,} only here"
+                term = int(epoch.partition("/")[0])
                 entries.append(Entry(first=before + 1, last=last, text=text, term=term, settled=copies > 1))
-        yield Log(name=member, entries=tuple(entries), position=f"at {own[-1].writes:,}")
+        yield Log(name=member, entries=tuple(entries), position=f"at {segments[-1].writes:,}")
 
 
 def _parts(position: _Position, promotions: Mapping[str, _Position]) -> list[_Position]:
-    """Where each epoch ends in a log, the oldest first. Up to a promotion, it is the former leader's log."""
-    parts = [position]
+    """Returns where each epoch ends in a log, oldest first.
+
+    Up to a promotion, it is the former leader's log.
+    """
+    segments = [position]
     for _ in promotions:
-        if parent := promotions.get(parts[0].epoch):
-            parts.insert(0, _Position(parent.epoch, min(parent.writes, parts[0].writes)))
-    return parts
+        if parent := promotions.get(segments[0].epoch):
+            segments.insert(0, _Position(parent.epoch, min(parent.writes, segments[0].writes)))
+    return segments
 
 
 def _epoch_of(parts: list[_Position], write: int) -> str | None:
-    return next((part.epoch for part in parts if write <= part.writes), None)
+    return next((segment.epoch for segment in parts if write <= segment.writes), None)
 
 
 def _answers(run: FinishedRun, since_ns: int, at_ns: int) -> Table:
-    sent = [each for each in run.operations if each.is_write and since_ns <= each.start <= at_ns]
+    sent = [op for op in run.operations if op.is_write and since_ns <= op.start <= at_ns]
     rows = []
     for member in run.members:
-        own = [each for each in sent if each.last_member == member]
-        ended = [each for each in own if each.completed is not None and each.completed <= at_ns]
-        waits_ns = [(each.completed or 0) - each.start for each in ended if each.outcome == "ok"]
-        refused = sum(each.outcome == "fail" for each in ended)
-        unanswered = len(own) - len(waits_ns) - refused
-        if own:
+        member_writes = [write for write in sent if write.last_member == member]
+        ended = [write for write in member_writes if write.completed is not None and write.completed <= at_ns]
+        waits_ns = [(write.completed or 0) - write.start for write in ended if write.outcome == "ok"]
+        refused = sum(write.outcome == "fail" for write in ended)
+        unanswered = len(member_writes) - len(waits_ns) - refused
+        if member_writes:
             wait = f"median {duration(median(waits_ns) / NS_PER_MS)}" if waits_ns else ""
             rows.append(
                 row(member, Cell(text=f"{len(waits_ns):,}", detail=wait), f"{unanswered:,}", f"{refused:,}")

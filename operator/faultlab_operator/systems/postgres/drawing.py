@@ -1,4 +1,4 @@
-"""How the lab's page draws replicated PostgreSQL."""
+"""How the web UI draws replicated PostgreSQL."""
 
 from typing import Final
 

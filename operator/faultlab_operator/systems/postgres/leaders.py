@@ -8,17 +8,17 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.contract import SystemRun
 
 _REPORT_DELAY_NS: Final = 3 * NS_PER_S
-"""A server takes writes a moment before its keeper reports the promotion."""
+"""A server takes writes up to this long before its failover agent reports the promotion."""
 
 
 class Split(NamedTuple):
-    """One leader that went on after it had been replaced."""
+    """A leader that kept acknowledging writes after it had been replaced."""
 
     leader: str
     successor: str
-    """Who had been promoted last when the first of `writes` began."""
+    """The member that had been promoted last when the first of `writes` began."""
     writes: list[Operation]
-    """Those that `leader` acknowledged although they began after that, by start."""
+    """The writes that `leader` acknowledged although they began after that promotion, ordered by start."""
 
     @property
     def span_ns(self) -> tuple[int, int]:
@@ -26,26 +26,32 @@ class Split(NamedTuple):
 
 
 def splits(run: SystemRun) -> list[Split]:
-    """Returns one for each term of a leader that outlasted its replacement, in the order of their starts."""
+    """Returns a split brain for each term of a leader that outlasted its replacement, ordered by start."""
     promotions = sorted(
         (event.time_ns, str(event.subject))
         for event in run.events
         if event.type == "LeaderElected" and event.time_ns is not None
     )
-    found: dict[tuple[str, int], Split] = {}
-    for write in run.operations if len(promotions) > 1 else ():
+    if len(promotions) < 2:
+        return []
+    by_term: dict[tuple[str, int], Split] = {}
+    for write in run.operations:
         if not write.is_write or write.outcome != "ok":
             continue
         leader = str(write.last_member)
         before = promotions[: bisect_left(promotions, (write.start, ""))]
-        own = [at for at, member in promotions if member == leader and at < write.start + _REPORT_DELAY_NS]
-        if before and own and own[-1] < before[-1][0]:
-            found.setdefault((leader, own[-1]), Split(leader, before[-1][1], [])).writes.append(write)
-    return list(found.values())
+        promoted_at = [
+            at for at, member in promotions if member == leader and at < write.start + _REPORT_DELAY_NS
+        ]
+        if before and promoted_at and promoted_at[-1] < before[-1][0]:
+            by_term.setdefault((leader, promoted_at[-1]), Split(leader, before[-1][1], [])).writes.append(
+                write
+            )
+    return list(by_term.values())
 
 
 def split_ns(found: list[Split]) -> int:
-    """The time in which any replaced leader took writes."""
+    """Returns the total time in which any replaced leader took writes."""
     total, counted_until = 0, None
     for start, end in sorted(split.span_ns for split in found):
         begin = start if counted_until is None else max(start, counted_until)

@@ -1,4 +1,4 @@
-"""A ReplicatedStore's pods: a PostgreSQL server and its keeper in each."""
+"""A ReplicatedStore's pods, each with a PostgreSQL server and its failover agent."""
 
 from functools import cache
 from importlib.resources import files
@@ -46,7 +46,10 @@ def plan(spec: ReplicatedStoreSpec, name: str = "") -> Plan:
 
 
 def server_settings(spec: ReplicatedStoreSpec, name: str) -> dict[str, object]:
-    """The same on all members, so that a promoted server waits for replicas from its first commit on."""
+    """Returns PostgreSQL's settings.
+
+    They are the same on all members, so that a promoted server waits for replicas from its first commit on.
+    """
     members = ", ".join(f'"{member}"' for member in group_members(name, {ROLE: spec.replicas}))
     method = "FIRST" if spec.replication == "sync" else "ANY"
     return {

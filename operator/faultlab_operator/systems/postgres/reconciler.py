@@ -1,4 +1,7 @@
-"""Reconciles a ReplicatedStore. The keepers decide who leads; the operator is only their power switch."""
+"""Reconciles a ReplicatedStore.
+
+The failover agents decide who leads; the operator only ends pods for them.
+"""
 
 import logging
 from collections.abc import Mapping
@@ -22,7 +25,7 @@ from faultlab_operator.systems.postgres.resource import ReplicatedStore
 log = logging.getLogger(__name__)
 
 _GRACE_S: Final = 1
-"""Not 0: that would delete the object at once, without the kubelet's word that the containers have ended."""
+"""A fenced pod's grace period. With 0 the pod would be deleted before the kubelet confirms that it ended."""
 _CONFIRM_WITHIN_S: Final = 2.0
 
 
@@ -34,7 +37,10 @@ class ReplicatedStoreReconciler(GroupReconciler):
     def __init__(self, services: Services) -> None:
         super().__init__(services, ReplicatedStore, lambda store: plan(store.spec, store.metadata.name))
         self._doomed: dict[Key, dict[Fence, dict[str, str]]] = {}
-        """For each open request, the uids of the pods to end. Their successors start as replicas."""
+        """The uids of the pods to end, by store, fencing request and member.
+
+        Their successors start as replicas.
+        """
 
     def _forget(self, key: Key) -> None:
         super()._forget(key)
@@ -50,11 +56,12 @@ class ReplicatedStoreReconciler(GroupReconciler):
     async def _act(
         self, key: Key, group: Group, views: Mapping[str, MemberView], status: GroupStatus
     ) -> None:
+        """Posts an Event for a new leader, and carries out the fencing that an election's winner requests."""
         assert isinstance(group, ReplicatedStore)
         uid = str(group.metadata.uid)
         if status.leader and (status.leader, status.term) != (group.status.leader, group.status.term):
-            news = "Normal", "LeaderElected", f"{status.leader} leads{in_term(status.term)}"
-            await self._services.announce(key, news, uid=uid)
+            event = "Normal", "LeaderElected", f"{status.leader} leads{in_term(status.term)}"
+            await self._services.announce(key, event, uid=uid)
         if group.spec.failover.mode != "fenced":
             return
         requests = {
@@ -63,17 +70,18 @@ class ReplicatedStoreReconciler(GroupReconciler):
             if view.reachable and isinstance(view.status, KeeperStatus) and view.status.fence
         }
         known = self._doomed.get(key, {})
-        self._doomed[key] = doomed = {fence: known[fence] for fence in requests if fence in known}
+        self._doomed[key] = to_fence = {fence: known[fence] for fence in requests if fence in known}
         for fence, winner in requests.items():
-            if fence not in doomed:
+            if fence not in to_fence:
                 members = [member for member in fence.members if member in views]
-                doomed[fence] = await self._end_pods(key, members)
+                to_fence[fence] = await self._end_pods(key, members)
                 message = f"ending the pod of {names(members)}, as {winner} asks{in_term(fence.term)}"
                 await self._services.announce(key, ("Warning", "Fencing", message), uid=uid)
-            if all(self._pod_uid(key, member) != pod for member, pod in doomed[fence].items()):
+            if all(self._pod_uid(key, member) != pod_uid for member, pod_uid in to_fence[fence].items()):
                 await self._confirm(key, winner, fence)
 
     async def _end_pods(self, key: Key, members: list[str]) -> dict[str, str]:
+        """Deletes the members' pods, and returns their uids by member."""
         pods = {member: uid for member in members if (uid := self._pod_uid(key, member))}
         for member, uid in pods.items():
             await self._services.kube.delete("Pod", key.namespace, member, uid=uid, grace_seconds=_GRACE_S)
@@ -84,7 +92,10 @@ class ReplicatedStoreReconciler(GroupReconciler):
         return None if pod is None else str(pod["metadata"]["uid"])
 
     async def _confirm(self, key: Key, winner: str, fence: Fence) -> None:
-        """A confirmation that is lost is repeated at the next pass, as the request is still there."""
+        """Tells the winner that the fenced pods have ended.
+
+        A lost confirmation is repeated at the next pass.
+        """
         try:
             async with self._services.http.post(
                 f"{self._services.members.admin_url(key, winner)}/fenced",

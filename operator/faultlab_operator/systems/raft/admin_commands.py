@@ -15,7 +15,7 @@ from faultlab.contract.member import (
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 
 LONGEST_S: Final = 10.0
-"""However long an election timeout is, an order is waited for no longer."""
+"""The limit for a command's timeout, however long the election timeout is."""
 _REFUSED_FROM: Final = 300
 
 _decode_membership = msgspec.json.Decoder(MembershipReply).decode
@@ -23,8 +23,7 @@ _decode_transfer = msgspec.json.Decoder(TransferReply).decode
 
 
 def command_timeout_s(election_timeout_s: float) -> float:
-    """How long an order may take: a leader that hands over gives that up after one and a half election
-    timeouts."""
+    """Returns how long to wait for a command. A leader gives up a transfer after 1.5 election timeouts."""
     return min(1.5 * election_timeout_s + 1.5, LONGEST_S)
 
 
@@ -38,8 +37,11 @@ class _Refusal(msgspec.Struct):
 async def change_membership(
     http: aiohttp.ClientSession, base: str, proof: str, request: MembershipRequest, timeout_s: float
 ) -> MembershipReply:
-    """Sends the desired voters to the leader at `base`. Raises MemberRefused (another member leads, the proof
-    is not accepted, the request is wrong), MemberUnreachable."""
+    """Sends the desired voters to the leader at `admin_url`, and returns its reply.
+
+    Raises MemberRefused if another member leads, the token is not accepted or the request is invalid. Raises
+    MemberUnreachable if there is no readable reply.
+    """
     body = await _post(http, f"{base}/membership", proof, msgspec.json.encode(request), timeout_s)
     try:
         return _decode_membership(body)
@@ -50,8 +52,10 @@ async def change_membership(
 async def hand_over(
     http: aiohttp.ClientSession, base: str, proof: str, to: str | None, timeout_s: float
 ) -> str | None:
-    """Asks the leader at `base` to transfer leadership to the named member, or to the best one. Returns the
-    new leader, if known. Raises MemberRefused (the transfer failed), MemberUnreachable."""
+    """Asks the leader at `admin_url` to transfer leadership to the member `to`, or to the best one.
+
+    Returns the new leader, if known. Raises MemberRefused if the transfer failed, or MemberUnreachable.
+    """
     body = await _post(http, f"{base}/transfer", proof, msgspec.json.encode(TransferRequest(to)), timeout_s)
     try:
         return _decode_transfer(body).leader
@@ -64,10 +68,10 @@ async def _post(http: aiohttp.ClientSession, url: str, proof: str, body: bytes, 
     timeout = aiohttp.ClientTimeout(total=timeout_s)
     try:
         async with http.post(url, data=body, headers=headers, timeout=timeout) as response:
-            answer = await response.read()
+            reply = await response.read()
             if response.status >= _REFUSED_FROM:
-                raise _refusal(url, response.status, answer)
-            return answer
+                raise _refusal(url, response.status, reply)
+            return reply
     except (aiohttp.ClientError, OSError, TimeoutError) as error:
         raise MemberUnreachable(f"{url}: {error or type(error).__name__}") from error
 
@@ -77,5 +81,5 @@ def _refusal(url: str, status: int, answer: bytes) -> MemberRefused:
         refusal = msgspec.json.decode(answer, type=_Refusal)
     except msgspec.DecodeError:
         refusal = _Refusal(answer.decode(errors="replace")[:300].strip())
-    words = refusal.error or ("another member leads" if refusal.leader else f"it answered {status}")
-    return MemberRefused(f"{url}: {words}", status, refusal.leader)
+    reason = refusal.error or ("another member leads" if refusal.leader else f"it answered {status}")
+    return MemberRefused(f"{url}: {reason}", status, refusal.leader)

@@ -17,10 +17,10 @@ from faultlab_operator.systems.damage import counted_damage, onsets
 
 
 def election_safety(events: Sequence[RunEvent]) -> CheckOutcome:
-    """Two `LeaderElected` in one term by different members, or by one member in two lives.
+    """Reports a violation if a term had two leaders: different members, or one member in two incarnations.
 
-    One without an incarnation is what the operator found when the run began; the member may have reported it
-    too.
+    An event without an incarnation is what the operator found when the run began; the member may have
+    reported the same election too.
     """
     elected: dict[int, dict[tuple[str | None, str | None], RunEvent]] = {}
     count = 0
@@ -38,9 +38,11 @@ def election_safety(events: Sequence[RunEvent]) -> CheckOutcome:
     message = f"two leaders were elected in term {term}: {names}"
     if len(offending) > 1:
         message += f" (and in {len(offending) - 1} more terms)"
-    times_ns = (several[-1].time_ns for _, several in offending)
+    times_ns = (elections[-1].time_ns for _, elections in offending)
     damage = counted_damage(len(offending), "term had two leaders", "terms had two leaders", times_ns)
-    proof = [event for _, several in offending for event in several]
+    proof: list[RunEvent] = []
+    for _, term_elections in offending:
+        proof += term_elections
     return CheckOutcome(
         count,
         Violation(message, proof, damage),
@@ -49,18 +51,19 @@ def election_safety(events: Sequence[RunEvent]) -> CheckOutcome:
 
 
 def _figure(name: str, label: str, damage: Damage) -> Figure:
-    """Only a violated invariant has one: zeros in every run would crowd out what the run is about."""
+    """Returns the figure of a violated invariant. Others get none, since zeros would crowd out the rest."""
     return Figure(name, label, damage.size, harm=True)
 
 
 def _are_two(winners: Collection[tuple[str | None, str | None]]) -> bool:
-    """`winners`: members, each with its incarnation."""
-    members, lives = {member for member, _ in winners}, {life for _, life in winners if life != ""}
-    return len(members) > 1 or len(lives) > 1
+    """Returns whether these (member, incarnation) pairs belong to more than one process."""
+    members = {member for member, _ in winners}
+    incarnations = {incarnation for _, incarnation in winners if incarnation != ""}
+    return len(members) > 1 or len(incarnations) > 1
 
 
 def log_matching(events: Sequence[RunEvent]) -> CheckOutcome:
-    """Two `Applied` checkpoints at one index with different digests, or entries of different terms."""
+    """Reports a violation if two `Applied` checkpoints at one index differ in their digest or term."""
     first_at: dict[int, RunEvent] = {}
     count = 0
     for event in events:
@@ -85,7 +88,7 @@ def log_matching(events: Sequence[RunEvent]) -> CheckOutcome:
 
 
 def _different_logs(events: Sequence[RunEvent]) -> int:
-    """The greatest number of different checkpoints at one index."""
+    """Returns the greatest number of different checkpoints at one index."""
     by_index: dict[int, set[tuple[str | None, int | None]]] = {}
     for event in events:
         if event.type == "Applied" and event.index is not None:
@@ -94,7 +97,7 @@ def _different_logs(events: Sequence[RunEvent]) -> int:
 
 
 def member_invariants(events: Sequence[RunEvent]) -> CheckOutcome:
-    """`InvariantViolated`, as members report it of themselves."""
+    """Reports a violation if any member emitted `InvariantViolated` about itself."""
     violated = [event for event in events if event.type == "InvariantViolated"]
     if not violated:
         return CheckOutcome(len(events))

@@ -1,4 +1,4 @@
-"""RaftCluster -> ConfigMap, headless Service, StatefulSet, PodDisruptionBudget."""
+"""Builds a RaftCluster's ConfigMap, headless Service, StatefulSet and PodDisruptionBudget."""
 
 import math
 from collections.abc import Mapping
@@ -38,8 +38,11 @@ USERS: Final = "users.json"
 """The key in the Secret that `clientAuth` names."""
 DEFAULT_LOG_BYTES: Final = 64 * 2**20
 LOG_SHARE: Final = 8
-"""Between two snapshots the log grows by at most this part of the volume: where they are late it gets four
-times as long before writes are refused. The other half is for two snapshots and one that comes in."""
+"""The volume must be this many times the log's growth between two snapshots.
+
+If snapshots are late, the log grows to four times that before writes are refused. The other half of the
+volume is for two stored snapshots and an incoming one.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,23 +58,22 @@ class Membership:
 
 
 def founding(cluster: RaftCluster, replicas: int) -> Membership:
-    """A cluster of which nobody has ever run."""
+    """Returns the membership of a new cluster, in which no member has ever run."""
     return Membership(peer_addresses(cluster, replicas), "new", replicas, spare_of(replicas))
 
 
 def spare_of(voters: int) -> int:
-    """How many of them a majority can do without."""
+    """Returns how many of this many voters can fail while a majority remains."""
     return max(0, (voters - 1) // 2)
 
 
 def member_names(name: str, replicas: int) -> tuple[str, ...]:
-    """The members' names, which are their pods'."""
+    """Returns the members' names, which are also their pods' names."""
     return tuple(f"{name}-{index}" for index in range(replicas))
 
 
 def peer_addresses(cluster: RaftCluster, replicas: int | None = None) -> tuple[PeerAddress, ...]:
-    """Every member (as many as wanted, if no number is given) with the host name under which pods in and
-    outside of the cluster reach it."""
+    """Returns each member's name and DNS name. `replicas` defaults to the number in the spec."""
     names = member_names(cluster.metadata.name, cluster.spec.replicas if replicas is None else replicas)
     return tuple(PeerAddress(name=member, host=member_host(cluster, member)) for member in names)
 
@@ -81,7 +83,7 @@ def member_host(cluster: RaftCluster, member: str) -> str:
 
 
 def raft_config(cluster: RaftCluster, membership: Membership) -> RaftConfig:
-    """The configuration that all members read."""
+    """Returns the configuration that all members read."""
     spec = cluster.spec
     return RaftConfig(
         cluster=cluster.metadata.name,
@@ -106,9 +108,9 @@ def raft_config(cluster: RaftCluster, membership: Membership) -> RaftConfig:
 
 def snapshot_log_bytes(cluster: RaftCluster) -> int:
     """Returns the spec's log size for snapshots, or else one that fits the volume."""
-    wanted = cluster.spec.snapshot.log_size
-    if wanted is not None:
-        return int(quantity(wanted))
+    log_size = cluster.spec.snapshot.log_size
+    if log_size is not None:
+        return int(quantity(log_size))
     return min(DEFAULT_LOG_BYTES, int(quantity(cluster.spec.storage.size)) // LOG_SHARE)
 
 
@@ -118,7 +120,7 @@ def raft_labels(cluster: RaftCluster) -> dict[str, str]:
 
 
 def raft_selector(cluster: RaftCluster) -> dict[str, str]:
-    """Selects the member pods."""
+    """Returns the labels that select the member pods."""
     return selector_labels(APP, COMPONENT, cluster.metadata.name)
 
 
@@ -128,10 +130,10 @@ def raft_children(
     membership: Membership | None = None,
     pulls: PullPolicies = DEFAULT_PULLS,
 ) -> list[Object]:
-    """Everything that a cluster consists of, in the order in which it is best applied: a pod that joins
-    finds its id in the ConfigMap. Without a membership that of a new cluster.
+    """Returns a cluster's objects, in the order in which to apply them.
 
-    The Secret of `peer_secret` is not among them: it is made once and never written again.
+    The ConfigMap comes first, because a pod that joins finds its id there. `membership` defaults to that of a
+    new cluster. The Secret with the members' key is not included: it is created once and never written again.
     """
     membership = membership or founding(cluster, cluster.spec.replicas)
     config = config_map(
@@ -155,12 +157,16 @@ def template_hash(cluster: RaftCluster, pod_spec: Object) -> str:
 
 
 def config_hash_of(stateful_set: Mapping[str, Any]) -> str:
-    """The hash that pods of the current template carry; empty where somebody took it out."""
+    """Returns the hash that pods of the StatefulSet's current template carry; "" if it was removed."""
     return str((stateful_set["spec"]["template"]["metadata"].get("annotations") or {}).get(CONFIG_HASH, ""))
 
 
 def _stateful_set(cluster: RaftCluster, image: str, pulls: PullPolicies, pods: int) -> Object:
-    """Parallel, because members need each other to become ready; OnDelete, because the operator rolls."""
+    """Returns the members' StatefulSet.
+
+    Its pods start in parallel, because members need each other to become ready. Its update strategy is
+    OnDelete, because the operator does the rollout.
+    """
     spec, storage = _pod_spec(cluster, image, pulls), cluster.spec.storage
     return {
         "apiVersion": "apps/v1",
@@ -204,10 +210,10 @@ def _pod_spec(cluster: RaftCluster, image: str, pulls: PullPolicies) -> Object:
 def _files(cluster: RaftCluster) -> list[tuple[str, str, Object]]:
     """Returns a member's read-only mounts as (volume, path, source)."""
     auth = cluster.spec.client_auth
-    found = member_files(cluster.metadata.name)
+    mounts = member_files(cluster.metadata.name)
     if auth is not None:
-        found.append(("clients", CLIENTS_FOLDER, {"secret": {"secretName": auth.secret_name}}))
-    return found
+        mounts.append(("clients", CLIENTS_FOLDER, {"secret": {"secretName": auth.secret_name}}))
+    return mounts
 
 
 def _budget(cluster: RaftCluster, spare: int) -> Object:

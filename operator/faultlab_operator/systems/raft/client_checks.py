@@ -15,12 +15,12 @@ from faultlab_operator.systems.damage import counted_damage
 
 
 def counted_once(run: SystemRun) -> CheckOutcome:
-    """A counter cannot exceed the number of its increments that may have happened."""
+    """Reports a violation if a counter exceeds the number of its increments that may have happened."""
     increments = Counter(op.key for op in run.operations if op.f == "incr" and op.outcome != "fail")
     highest: dict[str | None, Operation] = {}
     for op in run.operations:
         if op.key in increments and str(op.result).isdecimal():
-            highest[op.key] = max(highest.get(op.key, op), op, key=lambda each: int(each.result))
+            highest[op.key] = max(highest.get(op.key, op), op, key=lambda candidate: int(candidate.result))
     too_high = [op for key, op in highest.items() if int(op.result) > increments[key]]
     checked = sum(increments[key] for key in highest)
     excess = sum(int(op.result) - increments[op.key] for op in too_high)
@@ -29,7 +29,7 @@ def counted_once(run: SystemRun) -> CheckOutcome:
     )
     if not too_high:
         return CheckOutcome(checked, figures=figures)
-    # An increment without an answer is allowed for above, although it may never have happened.
+    # An unanswered increment was allowed for above, although it may never have happened.
     is_lower_bound = any(op.f == "incr" and op.outcome == "info" for op in run.operations)
     damage = counted_damage(
         excess, "increment was counted twice", "increments were counted twice", at_least=is_lower_bound
@@ -39,7 +39,7 @@ def counted_once(run: SystemRun) -> CheckOutcome:
 
 
 def no_foreign_writes(run: SystemRun) -> CheckOutcome:
-    """A register holds only values that the load sent."""
+    """Reports a violation if a read returned a value that the load never sent."""
     sent: dict[str | None, set[str]] = {}
     for op in run.operations:
         if op.f in ("write", "cas"):
@@ -55,8 +55,10 @@ def no_foreign_writes(run: SystemRun) -> CheckOutcome:
     )
     if not foreign:
         return CheckOutcome(checked, figures=figures)
-    what = "returned a value that no client of the load wrote"
-    damage = counted_damage(len(foreign), f"read {what}", f"reads {what}", (op.start for op in foreign))
+    predicate = "returned a value that no client of the load wrote"
+    damage = counted_damage(
+        len(foreign), f"read {predicate}", f"reads {predicate}", (op.start for op in foreign)
+    )
     message = f"{damage.clause}, such as {foreign[0].result[:40]!r}"
     return CheckOutcome(checked, Violation(message, foreign, damage), figures)
 
@@ -87,10 +89,10 @@ _STORIES: Final = {
 
 def account(run: SystemRun) -> ReportSection:
     """Puts violations into the story, if the scenario asks for these checks."""
-    asked = {entry.get("check") or entry.get("anomaly") for entry in run.expect}
-    found = tuple(
+    expected = {entry.get("check") or entry.get("anomaly") for entry in run.expect}
+    sentences = tuple(
         _STORIES[check.name]
         for check in CLIENT_CHECKS
-        if asked & {check.name, check.anomaly} and check.by.run(run)[1]
+        if expected & {check.name, check.anomaly} and check.by.run(run)[1]
     )
-    return ReportSection(story=found)
+    return ReportSection(story=sentences)

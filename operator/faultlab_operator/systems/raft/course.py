@@ -1,4 +1,4 @@
-"""The facts that lessons ask of a real Raft cluster's run, as the simulator's module has them too."""
+"""The facts that a real Raft cluster's run adds to a lesson. They match those of a simulated run."""
 
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import StatusSample
@@ -22,7 +22,7 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
 
 
 def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
-    """The size of its vector clock, if it has one."""
+    """Returns the size of the member's vector clock as text, or "" if it has none."""
     for event in reversed(run.events):
         if event.clocks and event.subject == member and (event.time_ns or 0) <= at_ns:
             return f"vector of {len(event.clocks.vector)}"

@@ -1,4 +1,4 @@
-"""Members' elections as Kubernetes Events on their RaftCluster."""
+"""Posts the members' elections as Kubernetes Events on their RaftCluster."""
 
 import asyncio
 import logging
@@ -17,7 +17,7 @@ from faultlab_operator.systems.raft.membership.configuration import answering
 log = logging.getLogger(__name__)
 
 WAITING: Final = 256
-"""Announcements that wait for the API server; further ones are dropped."""
+"""How many Events may wait for the API server. Further ones are dropped."""
 
 
 class _Announcement(NamedTuple):
@@ -30,8 +30,7 @@ class _Announcement(NamedTuple):
 class ElectionAnnouncer:
     """Posts LeaderElected, LeaderLost, LeadershipTransfer and InvariantViolated for the watched clusters.
 
-    What happened before the operator started is not announced again: members replay their events on every
-    connection.
+    Members replay their events on every connection, so events from before the operator started are skipped.
     """
 
     def __init__(self, kube: KubeClient, cache: Cache, hub: MembersHub, clock: Clock) -> None:
@@ -42,10 +41,10 @@ class ElectionAnnouncer:
         self._waiting: asyncio.Queue[_Announcement] = asyncio.Queue(WAITING)
         self._watched: dict[Key, Callable[[], None]] = {}
         self._lost: dict[Key, int] = {}
-        """Highest term whose leader was announced as lost: each follower notices by itself."""
+        """The highest term for which LeaderLost was posted. Each follower reports the loss by itself."""
 
     def watch(self, cluster: Key) -> None:
-        """Announces the cluster's elections from now on; safe to repeat."""
+        """Posts the cluster's elections from now on; safe to repeat."""
         if cluster not in self._watched:
             self._watched[cluster] = self._hub.subscribe(
                 cluster, lambda event: self._take(cluster, event), replay=False
@@ -58,25 +57,28 @@ class ElectionAnnouncer:
             unsubscribe()
 
     async def run(self) -> None:
-        """Posts what waits, until cancelled."""
+        """Posts the queued Events until cancelled."""
         while True:
-            item = await self._waiting.get()
-            cluster = self._cache.get(*item.cluster)
+            queued = await self._waiting.get()
+            cluster = self._cache.get(*queued.cluster)
             if cluster is not None:
-                await self._kube.create_event(cluster, item.kind, item.reason, item.message)
+                await self._kube.create_event(cluster, queued.kind, queued.reason, queued.message)
 
     def _take(self, cluster: Key, event: MemberEvent) -> None:
         if parse_rfc3339(event.wall_time) < self._since:
             return
-        found = self._announcement(cluster, event)
-        if found is None:
+        description = self._announcement(cluster, event)
+        if description is None:
             return
         try:
-            self._waiting.put_nowait(_Announcement(cluster, *found))
+            self._waiting.put_nowait(_Announcement(cluster, *description))
         except asyncio.QueueFull:
-            log.info("%s: too many events are queued for the API server; %s is dropped", cluster, found)
+            log.info("%s: too many events are queued for the API server; %s is dropped", cluster, description)
 
     def _announcement(self, cluster: Key, event: MemberEvent) -> tuple[str, str, str] | None:
+        """Returns the (type, reason, message) of the Kubernetes Event for a member's event, or None to skip
+        it.
+        """
         if event.type == "LeaderElected":
             return "Normal", "LeaderElected", f"{event.member} leads term {event.term}"
         if event.type == "LeadershipTransfer":
@@ -85,16 +87,25 @@ class ElectionAnnouncer:
         if event.type == "InvariantViolated":
             return "Warning", "InvariantViolated", f"{event.member}, term {event.term}: {event.detail}"
         term = event.term or 0
-        is_news = event.type == "LeaderLost" and term > self._lost.get(cluster, -1)
-        if is_news and not self._is_removed(cluster, event.member):
+        is_first_report = event.type == "LeaderLost" and term > self._lost.get(cluster, -1)
+        if is_first_report and not self._is_removed(cluster, event.member):
             self._lost[cluster] = term
             detail = f" ({event.detail})" if event.detail else ""
             return "Warning", "LeaderLost", f"{event.member} lost the leader of term {event.term}{detail}"
         return None
 
     def _is_removed(self, cluster: Key, member: str) -> bool:
-        """A leader stops sending to a member that it removes, which that member reports as a lost leader."""
+        """Returns whether the latest known configuration no longer has the member.
+
+        A leader stops sending to a member that it removes, which that member reports as a lost leader.
+        """
         statuses = answering(self._hub.statuses(cluster))
-        known = [each for status in statuses if (each := status.configuration) is not None and each.voters]
-        latest = max(known, key=lambda each: each.index, default=None)
-        return latest is not None and all(each.name != member for each in (*latest.voters, *latest.learners))
+        configurations = [
+            configuration
+            for status in statuses
+            if (configuration := status.configuration) is not None and configuration.voters
+        ]
+        latest = max(configurations, key=lambda configuration: configuration.index, default=None)
+        return latest is not None and all(
+            identity.name != member for identity in (*latest.voters, *latest.learners)
+        )

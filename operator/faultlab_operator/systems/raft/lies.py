@@ -1,4 +1,4 @@
-"""Proves that a leader equivocated, and tells what became of the forged values. Pure."""
+"""Proves that a leader equivocated, and reports what became of the forged values. Pure."""
 
 from collections import Counter
 from collections.abc import Collection
@@ -13,16 +13,20 @@ _FORGED = "forged-"
 
 
 def logs_differ(liar: str, liars: Collection[str], _members: int, statuses: Statuses) -> str | None:
-    """Raft's messages are not signed, so the logs show that somebody lied, but not who."""
-    others = {name: each for name, each in statuses.items() if name not in liars and each.get("digest")}
-    for (first, one), (second, other) in combinations(others.items(), 2):
-        if one["appliedIndex"] == other["appliedIndex"] and one["digest"] != other["digest"]:
+    """Returns a sentence if two honest members have different logs up to the same index, and otherwise None.
+
+    Raft's messages are not signed, so the logs show that somebody lied, but not who.
+    """
+    honest = {name: status for name, status in statuses.items() if name not in liars and status.get("digest")}
+    for (first, first_status), (second, second_status) in combinations(honest.items(), 2):
+        same_index = first_status["appliedIndex"] == second_status["appliedIndex"]
+        if same_index and first_status["digest"] != second_status["digest"]:
             return f"{first} and {second} have applied different entries from {liar} up to the same index"
     return None
 
 
 def with_forgeries(run: SystemRun, account: ReportSection) -> ReportSection:
-    """Adds who answered with forged values, if the members' logs differ."""
+    """Adds to a report section which members still returned forged values, if the members' logs differ."""
     if not run.faults or log_matching(run.events)[1] is None:
         return account
     healed_ns = max(end for _, end in run.faults)
@@ -34,13 +38,15 @@ def with_forgeries(run: SystemRun, account: ReportSection) -> ReportSection:
         f"After the lie had ended, {names(sorted(forged))} still answered reads with values that no client "
         "wrote."
     )
-    why = (
+    explanation = (
         "Raft compares entries only by index and term, so it neither notices nor repairs a forged one. "
         "The value stays until a client overwrites the key."
     )
-    asked = Counter(str(op.member) for op in reads)
-    rows = tuple((member, f"{count:,}", f"{forged[member]:,}") for member, count in sorted(asked.items()))
+    reads_by_member = Counter(str(op.member) for op in reads)
+    rows = tuple(
+        (member, f"{count:,}", f"{forged[member]:,}") for member, count in sorted(reads_by_member.items())
+    )
     table = TableRecord("Reads after the lie had ended", ("member", "reads", "forged values"), rows)
     return account._replace(
-        story=(*account.story, headline, why), headline=(headline,), tables=(*account.tables, table)
+        story=(*account.story, headline, explanation), headline=(headline,), tables=(*account.tables, table)
     )

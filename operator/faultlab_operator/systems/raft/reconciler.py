@@ -46,7 +46,7 @@ CHANGE_POLL_S: Final = 0.5
 
 
 class RaftClusterReconciler:
-    """Level-triggered; keeps nothing but when it last applied what."""
+    """Creates each RaftCluster's objects, changes its membership, rolls out updates, and reports on it."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -68,7 +68,7 @@ class RaftClusterReconciler:
         obj = services.cache.get(*key)
         uid = None if obj is None or is_terminating(obj) else obj["metadata"].get("uid")
         if self._uids.get(key, uid) != uid:
-            self._forget(key)  # whether or not there is another of its name: nothing is handed down to that
+            self._forget(key)  # A new cluster of the same name inherits nothing.
         if obj is None or uid is None:
             return None
         self._uids[key] = uid
@@ -103,6 +103,9 @@ class RaftClusterReconciler:
         self._services.members.forget(key)
 
     async def _converge(self, key: Key, cluster: RaftCluster) -> float | None:
+        """Changes the membership, applies the children, rolls the members and writes the status, in this
+        order.
+        """
         try:
             await self._keys.establish(key, cluster.metadata, raft_labels(cluster))
         except SecretUnusable as error:
@@ -136,8 +139,8 @@ class RaftClusterReconciler:
         status = cluster_status(cluster, summarise(views), members, outcome, now=services.clock.now())
         if await services.kube.patch_status(*key, status.wire(), uid=cluster.metadata.uid):
             rolled = rollout_event(cluster.status, status)
-            for news in [*membership_events(cluster.status, status), *([rolled] if rolled else [])]:
-                await services.announce(key, news, uid=cluster.metadata.uid)
+            for event in [*membership_events(cluster.status, status), *([rolled] if rolled else [])]:
+                await services.announce(key, event, uid=cluster.metadata.uid)
         if not condition_is(status.conditions, SETTLED) and status.leader is not None:
             return CHANGE_POLL_S
         settled = services.members.settled(key) and is_rolled_out(status)
@@ -148,8 +151,10 @@ class RaftClusterReconciler:
         make them bootstrap different clusters."""
         if cluster.status.initial_replicas is not None:
             return
-        there = self._pods_wanted_now(cluster)
-        cluster.status.initial_replicas = cluster.spec.replicas if there is None else there
+        existing_replicas = self._pods_wanted_now(cluster)
+        cluster.status.initial_replicas = (
+            cluster.spec.replicas if existing_replicas is None else existing_replicas
+        )
         await self._services.kube.patch_status(*key, cluster.status.wire(), uid=cluster.metadata.uid)
 
     def _follow(self, key: Key, cluster: RaftCluster, outcome: MembershipResult) -> None:
@@ -158,17 +163,17 @@ class RaftClusterReconciler:
         self._announcer.watch(key)
 
     def _pods(self, cluster: RaftCluster) -> list[Mapping[str, Any]]:
-        """The members' pods: those of this cluster's own StatefulSet, those that are going as well."""
+        """Returns the pods of this cluster's own StatefulSet, including terminating ones."""
         metadata = cluster.metadata
         stateful_set = self._services.cache.get("StatefulSet", metadata.namespace, metadata.name)
         if stateful_set is None:
             return []
         uid = stateful_set["metadata"].get("uid")
-        found = self._services.cache.list("Pod", metadata.namespace, raft_selector(cluster))
-        return [pod for pod in found if controller_uid(pod) == uid]
+        selected = self._services.cache.list("Pod", metadata.namespace, raft_selector(cluster))
+        return [pod for pod in selected if controller_uid(pod) == uid]
 
     def _pods_wanted_now(self, cluster: RaftCluster) -> int | None:
-        """How many pods the StatefulSet is to have; None where there is none yet."""
+        """Returns the number of replicas in the StatefulSet's spec; None if it does not exist yet."""
         metadata = cluster.metadata
         stateful_set = self._services.cache.get("StatefulSet", metadata.namespace, metadata.name)
         return None if stateful_set is None else int(stateful_set["spec"].get("replicas", 1))
@@ -208,9 +213,12 @@ class RaftClusterReconciler:
     async def _refuse(self, obj: Mapping[str, Any], message: str) -> None:
         """Reports an invalid spec without applying any of it."""
         metadata = obj["metadata"]
-        known = [Condition.model_validate(item) for item in (obj.get("status") or {}).get("conditions", [])]
+        old_conditions = [
+            Condition.model_validate(condition)
+            for condition in (obj.get("status") or {}).get("conditions", [])
+        ]
         generation = metadata.get("generation")
-        conditions = _not_ready(known, "InvalidSpec", message, generation, self._services)
+        conditions = _not_ready(old_conditions, "InvalidSpec", message, generation, self._services)
         status = {
             **(obj.get("status") or {}),
             "observedGeneration": generation,

@@ -22,7 +22,10 @@ from faultlab_operator.resources.quantity import Quantity
 
 
 def _written(*names: str) -> str:
-    """CEL: each of these durations is well-formed (another rule says so when it is not)."""
+    """Returns a CEL expression that is true if these durations are well-formed.
+
+    Another rule reports if not.
+    """
     return " && ".join(f"self.{name}.matches('{cel_pattern()}')" for name in names)
 
 

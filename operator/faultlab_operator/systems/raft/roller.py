@@ -22,13 +22,13 @@ Pods = Callable[[], Sequence[Mapping[str, Any]]]
 
 
 class Roller:
-    """Level-triggered; remembers only the member that it has just restarted."""
+    """Restarts the members that run an outdated template, one at a time and the leader last."""
 
     def __init__(self, services: Services, keys: PeerKeys) -> None:
         self._services = services
         self._keys = keys
         self._restarted: dict[Key, str] = {}
-        """The uid of the pod that was deleted last: the cache may show it unchanged for a moment."""
+        """The uid of the pod that was deleted last, which the cache may briefly still show unchanged."""
 
     def forget(self, key: Key) -> None:
         self._restarted.pop(key, None)
@@ -36,25 +36,25 @@ class Roller:
     async def roll(
         self, key: Key, cluster: RaftCluster, names: Sequence[str], wanted_hash: str, pods: Pods
     ) -> None:
-        """Restarts a member if it is its turn. Raises KubeError."""
+        """Restarts one outdated member, if that is safe now. Raises KubeError."""
         if not self._template_was_seen(key, wanted_hash):
             return
 
-        def see(views: Mapping[str, MemberView]) -> tuple[Summary, tuple[Member, ...]]:
+        def observe(views: Mapping[str, MemberView]) -> tuple[Summary, tuple[Member, ...]]:
             return summarise(views), observe_members(names, pods(), wanted_hash, views)
 
-        summary, members = see(self._services.members.statuses(key))
+        summary, members = observe(self._services.members.statuses(key))
         if next_to_restart(members, summary.leader) is None:
             return
         # Polled statuses may be seconds old, and this decision needs current ones.
-        summary, members = see(await self._services.members.refresh(key))
+        summary, members = observe(await self._services.members.refresh(key))
         member = next_to_restart(members, summary.leader)
         if member is None or self._restarted.get(key) == member.uid:
             return
         handed_over = ""
         if member.name == summary.leader:
             handed_over = await self._hand_over(key, cluster, member, members)
-        # At once: a member of higher priority would soon have the leadership again.
+        # Delete it at once: a member of higher priority would soon get the leadership back.
         if await self._services.kube.delete("Pod", key.namespace, member.name, uid=member.uid):
             self._restarted[key] = member.uid
             log.info("%s: %s is restarted with the new template", key, member.name)
@@ -71,23 +71,25 @@ class Roller:
         If the transfer fails, the leader is restarted anyway, which costs an election.
         """
         to = successor(members, leader, cluster.spec.leader_priority)
-        base = self._services.members.admin_url(key, leader.name)
-        if to is None or base is None:
+        admin_url = self._services.members.admin_url(key, leader.name)
+        if to is None or admin_url is None:
             return ""
         timeout_s = command_timeout_s(cluster.spec.election_timeout.ms / 1000)
         try:
-            proof = self._keys.proof(key)
-            now_leads = await hand_over(self._services.http, base, proof, to.name, timeout_s)
+            token = self._keys.proof(key)
+            new_leader = await hand_over(self._services.http, admin_url, token, to.name, timeout_s)
         except (MemberRefused, MemberUnreachable) as error:
             log.info("%s: %s did not hand over: %s", key, leader.name, error)
             return f", though it did not hand over: {error}"
-        return f", after {now_leads or to.name} has taken over"
+        return f", after {new_leader or to.name} has taken over"
 
     def _template_was_seen(self, key: Key, wanted_hash: str) -> bool:
-        """Whether the StatefulSet's controller knows the template: until then it may make pods of the
-        last one."""
+        """Returns whether the StatefulSet's controller has seen the template.
+
+        Until then it may create old pods.
+        """
         stateful_set = self._services.cache.get("StatefulSet", key.namespace, key.name)
         if stateful_set is None or config_hash_of(stateful_set) != wanted_hash:
             return False
-        seen = (stateful_set.get("status") or {}).get("observedGeneration", 0)
-        return bool(seen >= stateful_set["metadata"].get("generation", 0))
+        observed_generation = (stateful_set.get("status") or {}).get("observedGeneration", 0)
+        return bool(observed_generation >= stateful_set["metadata"].get("generation", 0))

@@ -1,9 +1,9 @@
-"""Which member to restart next, when the wanted template is not the running one: pure functions.
+"""Decides which member to restart next when the desired template is not the running one. Pure.
 
-One at a time, and only while all others are there, Ready and have caught up; followers first and the
-leader last, after it has handed over, so that a rollout costs one election at most. The exception is a
-member that is itself what is broken: with a template that never starts (an image that does not exist) a
-corrected one must be able to get in.
+Members restart one at a time, and only while all others exist, are Ready and have caught up. Followers go
+first and the leader last, after it has handed over, so that a rollout costs one election at most. The
+exception is a member that is itself broken: if a template never starts (an image that does not exist), a
+corrected one must be able to replace it.
 
 Invariants: a rollout takes down at most one member at a time, and never restarts a pod that already has the
 template.
@@ -31,21 +31,21 @@ class Member:
     name: str
     pod: Literal["missing", "going", "there"]
     uid: str = ""
-    """The pod's; empty without one."""
+    """The pod's uid; empty without a pod."""
     made_at: str = ""
-    """When the pod was made, RFC 3339; empty without one."""
+    """When the pod was created, in RFC 3339; empty without a pod."""
     template: str = ""
-    """The template from which its pod was created."""
+    """The hash of the template from which the pod was created."""
     stale: bool = False
     """Whether the pod runs an outdated template."""
     runs: bool = False
     """Whether its container is running, ready or not."""
     ready: bool = False
-    """The pod's own Ready."""
+    """The pod's Ready condition."""
     trouble: str = ""
     """Why its container is waiting or the pod cannot be scheduled, as the pod's status says."""
     problem: str = ""
-    """Why it does not take part as it should, in words; empty if it does."""
+    """Why the member is not taking part in the cluster as it should; empty if it is."""
 
 
 def observe_members(
@@ -54,8 +54,10 @@ def observe_members(
     """Returns the members with their problems. `pods` are all of the cluster's, terminating ones too."""
     by_name = {str(pod["metadata"]["name"]): pod for pod in pods}
     leader = summarise(views).leader
-    led_by = views.get(leader or "")
-    return tuple(_member(name, by_name.get(name), wanted_hash, views.get(name), led_by) for name in names)
+    leader_view = views.get(leader or "")
+    return tuple(
+        _member(name, by_name.get(name), wanted_hash, views.get(name), leader_view) for name in names
+    )
 
 
 def next_to_restart(members: Sequence[Member], leader: str | None) -> Member | None:
@@ -89,18 +91,20 @@ def _restart_despite_problems(
 def successor(members: Sequence[Member], leader: Member, priorities: Mapping[str, int]) -> Member | None:
     """Picks the leader's successor: the healthy, updated member with the highest priority. Returns None if
     there is none, as when the leader is not the last to restart."""
-    able = [member for member in members if member != leader and not member.stale and not member.problem]
-    return max(able, key=lambda member: priorities.get(member.name, 0), default=None)
+    candidates = [
+        member for member in members if member != leader and not member.stale and not member.problem
+    ]
+    return max(candidates, key=lambda member: priorities.get(member.name, 0), default=None)
 
 
 def awaited(members: Sequence[Member]) -> Member | None:
     """Returns the member that a rollout waits for, preferring a failing one to a slow one."""
-    amiss = [member for member in members if member.problem]
-    return next((member for member in amiss if member.trouble), amiss[0] if amiss else None)
+    unhealthy = [member for member in members if member.problem]
+    return next((member for member in unhealthy if member.trouble), unhealthy[0] if unhealthy else None)
 
 
 def pod_trouble(pod: Mapping[str, Any]) -> str:
-    """Why the pod's container waits, or that it cannot be placed; empty if it does neither."""
+    """Returns why the pod's container is waiting, or why it cannot be scheduled; empty if neither."""
     status = pod.get("status") or {}
     for container in status.get("containerStatuses") or ():
         waiting = (container.get("state") or {}).get("waiting") or {}
@@ -115,9 +119,11 @@ def pod_trouble(pod: Mapping[str, Any]) -> str:
 
 
 def pod_is_ready(pod: Mapping[str, Any]) -> bool:
-    """The pod's own condition Ready."""
+    """Returns whether the pod's Ready condition is True."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(each.get("type") == "Ready" and each.get("status") == "True" for each in conditions)
+    return any(
+        condition.get("type") == "Ready" and condition.get("status") == "True" for condition in conditions
+    )
 
 
 def _member(
@@ -131,24 +137,24 @@ def _member(
         return Member(name, "missing", problem="its pod does not exist yet")
     metadata = pod["metadata"]
     template = str((metadata.get("annotations") or {}).get(CONFIG_HASH))
-    going = is_terminating(pod)
-    ready, trouble = pod_is_ready(pod), pod_trouble(pod)
+    terminating = is_terminating(pod)
+    ready, pod_error = pod_is_ready(pod), pod_trouble(pod)
     return Member(
         name,
-        "going" if going else "there",
+        "going" if terminating else "there",
         uid=str(metadata.get("uid") or ""),
         made_at=str(metadata.get("creationTimestamp") or ""),
         template=template,
         stale=template != wanted_hash,
         runs=_runs(pod),
-        ready=ready and not going,
-        trouble=trouble,
-        problem="its pod is terminating" if going else trouble or _problem(name, view, led_by, ready),
+        ready=ready and not terminating,
+        trouble=pod_error,
+        problem="its pod is terminating" if terminating else pod_error or _problem(name, view, led_by, ready),
     )
 
 
 def _problem(name: str, view: MemberView | None, led_by: MemberView | None, pod_ready: bool) -> str:
-    """Why a member with a pod does not take part as it should; empty if it does."""
+    """Returns why a member with a pod is not taking part in the cluster as it should; "" if it is."""
     if view is None or not view.reachable or view.status is None:
         return "it does not answer"
     if not view.status.ready:
@@ -172,4 +178,4 @@ def _problem(name: str, view: MemberView | None, led_by: MemberView | None, pod_
 
 def _runs(pod: Mapping[str, Any]) -> bool:
     containers = (pod.get("status") or {}).get("containerStatuses") or ()
-    return bool(containers) and all("running" in (each.get("state") or {}) for each in containers)
+    return bool(containers) and all("running" in (container.get("state") or {}) for container in containers)

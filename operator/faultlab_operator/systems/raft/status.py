@@ -1,4 +1,4 @@
-"""A RaftCluster's status from what was observed: pure functions."""
+"""Builds a RaftCluster's status from what was observed. Pure."""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -38,25 +38,25 @@ def cluster_status(
     *,
     now: datetime,
 ) -> RaftClusterStatus:
-    """The whole status."""
+    """Returns the cluster's whole status, with all of its conditions."""
     selector = ",".join(f"{label}={value}" for label, value in sorted(raft_selector(cluster).items()))
     rolled_out = _rolled_out(members, _condition(cluster.status.conditions, "RolledOut"), now)
     settled = membership_condition(cluster, outcome)
-    serve = _serve(summary, members)
+    serving = _serve(summary, members)
     reported = {
-        "Ready": serve if settled[0] or not serve[0] else settled,
+        "Ready": serving if settled[0] or not serving[0] else settled,
         "Available": _available(summary, outcome.configuration),
         "Progressing": _progressing(members, rolled_out, settled),
         "RolledOut": rolled_out,
         SETTLED: settled,
-        INITIALIZED: _initialized(cluster, serve),
+        INITIALIZED: _initialized(cluster, serving),
     }
     conditions = cluster.status.conditions
     for kind, (status, reason, message) in reported.items():
         conditions = set_condition(
             conditions, kind, status, reason, message, generation=cluster.metadata.generation, now=now
         )
-    known = as_status(outcome.configuration)
+    configuration = as_status(outcome.configuration)
     return RaftClusterStatus(
         observed_generation=cluster.metadata.generation,
         conditions=conditions,
@@ -69,25 +69,25 @@ def cluster_status(
         term=summary.term,
         members=[_with_part(member, outcome.configuration) for member in summary.members],
         initial_replicas=cluster.status.initial_replicas,
-        configuration=known,
-        voters=None if known is None else len(known.voters),
-        learners=None if known is None else len(known.learners),
+        configuration=configuration,
+        voters=None if configuration is None else len(configuration.voters),
+        learners=None if configuration is None else len(configuration.learners),
     )
 
 
 def _with_part(member: MemberStatus, configuration: ConfigurationStatus | None) -> MemberStatus:
-    """Adds the member's place in the configuration to its status."""
+    """Adds the member's id, and whether it is a voter, joining or leaving, to its status."""
     if configuration is None:
         return member
-    part = "none"
-    for group, called in (("outgoing", "leaving"), ("learners", "joining"), ("voters", "voter")):
+    state = "none"
+    for group, group_state in (("outgoing", "leaving"), ("learners", "joining"), ("voters", "voter")):
         if member.name in names(getattr(configuration, group)):
-            part = called
-    return member.model_copy(update={"id": ids(configuration).get(member.name), "part": part})
+            state = group_state
+    return member.model_copy(update={"id": ids(configuration).get(member.name), "part": state})
 
 
 def is_rolled_out(status: RaftClusterStatus) -> bool:
-    """Whether the status says that every member runs the current template."""
+    """Returns whether the status says that every member runs the current template."""
     reported = _condition(status.conditions, "RolledOut")
     return reported is not None and reported.status == "True"
 
@@ -107,12 +107,12 @@ def rollout_event(before: RaftClusterStatus, after: RaftClusterStatus) -> Announ
 
 
 def _serve(summary: Summary, members: Sequence[Member]) -> ConditionValue:
-    """Whether all members that there are serve."""
+    """Returns a condition that is true if all members are ready and follow one leader."""
     led = f"{summary.leader} leads term {summary.term}"
     if summary.ready < len(members):
-        waiting = [member.name for member in summary.members if not member.ready]
-        troubles = [f"; {member.name}: {member.trouble}" for member in members if member.trouble]
-        return False, "MembersNotReady", f"not ready: {', '.join(waiting)}{''.join(troubles[:1])}"
+        not_ready = [member.name for member in summary.members if not member.ready]
+        pod_errors = [f"; {member.name}: {member.trouble}" for member in members if member.trouble]
+        return False, "MembersNotReady", f"not ready: {', '.join(not_ready)}{''.join(pod_errors[:1])}"
     if summary.leader is None:
         return False, "NoLeader", "all members are ready, but none leads"
     if not summary.agreed:
@@ -142,19 +142,24 @@ def _available(summary: Summary, configuration: ConfigurationStatus | None) -> C
 
 
 def _rolled_out(members: Sequence[Member], before: Condition | None, now: datetime) -> ConditionValue:
-    """Once every member was well with the current template this stays true, whatever befalls a member:
-    Ready says that. It takes another template to make it false."""
+    """Returns the condition RolledOut, which becomes true once all members are healthy on the current
+    template.
+
+    Only a new template makes it false again. Later failures of members show in Ready.
+    """
     stale = any(member.stale for member in members)
-    was = before is not None and before.status == "True"
-    if not stale and (was or not any(member.problem for member in members)):
+    was_rolled_out = before is not None and before.status == "True"
+    if not stale and (was_rolled_out or not any(member.problem for member in members)):
         return True, "AllMembersUpdated", f"all {len(members)} members run the current template"
-    waits = awaited(members)
-    waiting = f"; waiting for {waits.name}: {waits.problem}" if waits is not None else ""
+    awaited_member = awaited(members)
+    waiting = (
+        f"; waiting for {awaited_member.name}: {awaited_member.problem}" if awaited_member is not None else ""
+    )
     rolling = stale or (before is not None and before.reason in (ROLLING, STUCK))
     if not rolling:
         return False, CREATING, f"{_pods(members)} of {len(members)} member pods exist{waiting}"
     text = f"{_updated(members)} of {len(members)} members run the new template{waiting}"
-    if waits is not None and _holds_up(waits, now):
+    if awaited_member is not None and _holds_up(awaited_member, now):
         advice = "no other member is restarted until it recovers, or until the spec is corrected"
         return False, STUCK, f"{text}; {advice}"
     return False, ROLLING, text
@@ -174,7 +179,9 @@ def _progressing(
 
 
 def _holds_up(member: Member, now: datetime) -> bool:
-    """Whether its pod does not start, or one of the new template runs for long and is not Ready."""
+    """Returns whether the member's pod cannot start, or has run the new template for long without being
+    Ready.
+    """
     if member.trouble:
         return True
     if member.pod != "there" or member.stale or member.ready or not member.made_at:

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from faultlab.contract.member import ConfigurationStatus
 from faultlab.contract.run import MemberView, who_leads
-from faultlab_operator.systems.raft.membership.configuration import answering
+from faultlab_operator.systems.raft.membership.configuration import answering, names
 from faultlab_operator.systems.raft.resource import MemberStatus
 
 
@@ -18,13 +18,17 @@ class Summary(NamedTuple):
     """The member that claims leadership in the highest term. A leader that was cut off may not know yet that
     a later term has another."""
     term: int | None
-    """That leader's term; without one, the highest term that a member knows."""
+    """The leader's term; without a leader, the highest term that a member knows."""
     agreed: bool
-    """All members are ready and follow that leader in that term."""
+    """Whether all members are ready and follow that leader in that term."""
 
     def has_majority(self, configuration: ConfigurationStatus | None) -> bool:
-        """A majority of the voters is ready under the leader, of both groups while they change: writes can
-        succeed. Without a configuration all members count as voters."""
+        """Returns whether a majority of the voters is ready and follows the leader, so that writes can
+        succeed.
+
+        During a membership change, both groups of voters need a majority. Without a configuration, all
+        members count as voters.
+        """
         following = {
             member.name
             for member in self.members
@@ -32,8 +36,7 @@ class Summary(NamedTuple):
         }
         groups = [{member.name for member in self.members}]
         if configuration is not None:
-            decide = (configuration.voters, configuration.outgoing)
-            groups = [{member.name for member in group} for group in decide if group]
+            groups = [names(group) for group in (configuration.voters, configuration.outgoing) if group]
         return self.leader is not None and all(len(group & following) * 2 > len(group) for group in groups)
 
 

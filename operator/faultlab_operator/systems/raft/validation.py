@@ -1,4 +1,4 @@
-"""Validates the parts of a spec that its CRD cannot, and advises what to write instead."""
+"""Validates what a RaftCluster's CRD cannot, and advises what to write instead."""
 
 from typing import Final
 
@@ -11,11 +11,11 @@ SMALLEST_MEMORY: Final = 32 * 2**20
 SMALLEST_STORAGE: Final = 8 * 2**20
 SMALLEST_LOG: Final = 2**20
 SMALLEST_UNCOMMITTED: Final = 8 * 2**20
-"""Two requests of the largest kind."""
+"""Enough for two requests of the maximum size."""
 
 
 def cluster_problem(cluster: RaftCluster) -> str | None:
-    """Returns the problem with the spec, or None."""
+    """Returns a message with advice if the spec cannot work, and otherwise None."""
     spec = cluster.spec
     if quantity(spec.storage.size) < SMALLEST_STORAGE:
         return (

@@ -74,7 +74,7 @@ SYSTEM: Final = System(
     topology=Topology(
         members=_members,
         # Each shard has a majority of its own.
-        voters=lambda _members, _spec: (),
+        voters=lambda _names, _spec: (),
         # The directory has three members, however many a shard has.
         smallest_group=lambda spec: min(3, int(spec.get("replicas", 3))),
         checksums=True,

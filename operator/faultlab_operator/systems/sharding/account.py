@@ -23,27 +23,27 @@ SHOWN_SHARDS: Final = 12
 
 
 def account(run: SystemRun) -> ReportSection:
-    """The share of keys that a joining or leaving node moved, where that can be stated, and the load."""
-    found, moved = _of_load(run), movement(run)
+    """Returns the report's section: the load's distribution, and the keys moved if a node joined or left."""
+    section, moved = _of_load(run), movement(run)
     if moved is None:
-        return found
-    return found._replace(
-        headline=(moved.remark(), *found.headline), figures=(*moved.figures(), *found.figures)
+        return section
+    return section._replace(
+        headline=(moved.remark(), *section.headline), figures=(*moved.figures(), *section.figures)
     )
 
 
 def _of_load(run: SystemRun) -> ReportSection:
-    """How the load lay before and after, and a sentence for each decision.
+    """Returns a section on how the load was distributed before and after, with a sentence for each decision.
 
-    Before: when something was first done about a hot spot, else the seconds in which the load began.
+    "Before" is when the first mitigation began, or else the load's first seconds.
     """
     narrative = story(run)
     run = under_load(run)
-    seen, drawn = pictures(run), heat_map(run.events)
-    cured_ns = first_cure_ns(run.events)
-    begin = spread(seen, cured_ns, seconds=1) if cured_ns is not None else None
-    before, after = begin or spread(seen[:WINDOW_S]), spread(seen)
-    narrative = narrative._replace(heat_maps=() if drawn is None else (drawn,))
+    samples, heat = pictures(run), heat_map(run.events)
+    mitigated_ns = first_cure_ns(run.events)
+    begin = spread(samples, mitigated_ns, seconds=1) if mitigated_ns is not None else None
+    before, after = begin or spread(samples[:WINDOW_S]), spread(samples)
+    narrative = narrative._replace(heat_maps=() if heat is None else (heat,))
     if before is None or after is None or before.max_to_mean is None or after.max_to_mean is None:
         return narrative
     first, last = before.max_to_mean, after.max_to_mean
@@ -88,5 +88,5 @@ def _by_number(name: str) -> tuple[int, str]:
 
 
 def _change(before: Mapping[str, float], after: Mapping[str, float], name: str) -> tuple[str, str]:
-    first, last = (f"{each[name]:,.0f}" if name in each else "-" for each in (before, after))
+    first, last = (f"{values[name]:,.0f}" if name in values else "-" for values in (before, after))
     return first, last

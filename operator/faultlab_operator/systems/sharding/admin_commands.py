@@ -19,8 +19,11 @@ _decode = msgspec.json.Decoder(SettingsReply).decode
 async def send_settings(
     http: aiohttp.ClientSession, base: str, proof: str, settings: StoreSettings
 ) -> SettingsReply:
-    """Sends the desired settings; the response says whether they are applied. Raises MemberRefused (the proof
-    is not accepted, the settings are wrong, or another node leads), MemberUnreachable."""
+    """Sends the desired settings, and returns a reply that says whether they are applied.
+
+    Raises MemberRefused if the token is not accepted, the settings are invalid or another node leads. Raises
+    MemberUnreachable if there is no readable reply.
+    """
     url = f"{base}/settings"
     headers = {KEY_HEADER: proof, "Content-Type": "application/json"}
     timeout = aiohttp.ClientTimeout(total=TIMEOUT_S)
@@ -28,11 +31,11 @@ async def send_settings(
         async with http.post(
             url, data=msgspec.json.encode(settings), headers=headers, timeout=timeout
         ) as response:
-            answer = await response.read()
+            body = await response.read()
             if response.status not in _ANSWERS:
-                detail = answer.decode(errors="replace")[:300].strip()
+                detail = body.decode(errors="replace")[:300].strip()
                 raise MemberRefused(f"{url}: {detail or response.status}", response.status, None)
-            reply = _decode(answer)
+            reply = _decode(body)
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError) as error:
         raise MemberUnreachable(f"{url}: {error or type(error).__name__}") from error
     if response.status == 409:

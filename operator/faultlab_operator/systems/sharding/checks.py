@@ -1,9 +1,11 @@
 """Checks a ShardedStore's invariant against its nodes' events: no key range has two owners.
 
-A place passes from one group of nodes to another in a fixed order: the one says `Gave`, then the other says
-`Took`. Who leads a group says so when it applies that entry of the group's log: late or again, where it has
-just come to lead, and never, where it dies first. So silence proves something only of who led all the time
-and lived on, and who was first is only believed where clocks, order of hearing and time of leading agree.
+A range passes from one group of nodes to another in a fixed order: the source reports `Gave`, then the target
+reports `Took`. A group's leader reports when it applies that entry of the group's log. A new leader may
+report it late or again, and a leader that dies first never does.
+
+So a missing report proves something only if one node led all the time and stayed alive. And the order of two
+reports is believed only if the clocks, the order of arrival and the times of leadership agree.
 """
 
 from bisect import bisect_left
@@ -18,14 +20,14 @@ from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.damage import counted_damage
 
 END: Final = b"\xff" * 4096
-"""Behind every key."""
+"""A token that sorts after every key's."""
 
 STALE: Final = 3
-"""Pictures, one a second, after which a node that is still in them was alive."""
+"""A dead node stays in this many load snapshots at most, which come once a second."""
 
 
 class _Report(NamedTuple):
-    """One `Took` or `Gave`."""
+    """One `Took` or `Gave` event."""
 
     event: RunEvent
     handover: Handover
@@ -37,15 +39,17 @@ class _Report(NamedTuple):
         return self.event.type == "Took"
 
     def surely_before(self, other: "_Report") -> bool:
-        """Whether the other handover happened after this one was reported. A handover may predate its
-        reporter's leadership, unless that is the group's first leader."""
+        """Returns whether the other handover certainly happened after this one was reported.
+
+        A handover may predate its reporter's leadership, unless the reporter is the group's first leader.
+        """
         led = other.led
         is_new = led is None or led.term == 1 or not _is_before(self.event, led)
         return is_new and _is_before(self.event, other.event)
 
 
 class _Tenure(NamedTuple):
-    """One group has owned a place from its first sign to its last; these may be the same."""
+    """The first and last report that show one group owning a range. They may be the same report."""
 
     first: _Report
     last: _Report
@@ -58,10 +62,9 @@ class _Lives:
         self._last_event_at = {event.incarnation: event.wall_time for event in events}
         self._latest_life = {event.subject: event.incarnation for event in events}
         self._sampled: dict[str, list[str]] = {}
-        """The times at which the directory's leader knew each node's load; it forgets within STALE
-        samples."""
-        for event, picture in with_facts(events, LoadPicture):
-            for node in picture.nodes:
+        """The times of the load snapshots in which each node appeared."""
+        for event, snapshot in with_facts(events, LoadPicture):
+            for node in snapshot.nodes:
                 self._sampled.setdefault(node, []).append(event.wall_time)
         self._begun = {event.index: event.wall_time for event in events if event.type == "MoveBegun"}
         self._led: dict[int, list[RunEvent]] = {}
@@ -69,8 +72,10 @@ class _Lives:
             self._led.setdefault(led.group, []).append(event)
 
     def would_have_reported(self, group: int, taken: _Report) -> bool:
-        """Whether the group had a leader from before the move until after the places were taken, so that its
-        `Gave` would have been recorded."""
+        """Returns whether the group's `Gave` would have been recorded if it had happened.
+
+        That is so if one node led the group from before the move until after the ranges were taken.
+        """
         at = taken.event.wall_time
         led = [event for event in self._led.get(group, ()) if event.wall_time < at]
         begun = self._begun.get(taken.handover.move)
@@ -82,21 +87,24 @@ class _Lives:
     def _lived_on(self, leader: RunEvent, at: str) -> bool:
         if self._last_event_at[leader.incarnation] > at:
             return True
-        later = sum(seen > at for seen in self._sampled.get(str(leader.subject), ()))
+        later = sum(sampled_at > at for sampled_at in self._sampled.get(str(leader.subject), ()))
         return later > STALE and self._latest_life[leader.subject] == leader.incarnation
 
 
 def single_owner(events: Sequence[RunEvent]) -> CheckOutcome:
-    """Two groups that owned one place at the same time."""
-    reports, lives = _handovers(events), _Lives(events)
-    for group in _by_place(reports):
-        odd = next((two for two in combinations(group, 2) if _at_odds(*two)), None)
-        found = odd or _overlap(group) or _never_given(group, lives)
-        if found is not None:
-            proof, clause = [each.event for each in found], "range of keys belonged to two groups at once"
+    """Reports a violation if two groups owned one key range at the same time."""
+    reports, liveness = _handovers(events), _Lives(events)
+    for range_reports in _by_place(reports):
+        contradiction = next((pair for pair in combinations(range_reports, 2) if _at_odds(*pair)), None)
+        offending = contradiction or _overlap(range_reports) or _never_given(range_reports, liveness)
+        if offending is not None:
+            proof, clause = (
+                [report.event for report in offending],
+                "range of keys belonged to two groups at once",
+            )
             onset_ns = max(event.time_ns or 0 for event in proof)
             damage = counted_damage(1, clause, clause, [onset_ns], at_least=True)
-            return CheckOutcome(len(reports), Violation(_describe(*found), proof, damage))
+            return CheckOutcome(len(reports), Violation(_describe(*offending), proof, damage))
     return CheckOutcome(len(reports))
 
 
@@ -109,37 +117,42 @@ def _handovers(events: Sequence[RunEvent]) -> list[_Report]:
             leads[event.subject, election.group] = event
         elif handover := facts_of(event, Handover):
             led = leads.get((event.subject, handover.group))
-            same = event.type, handover.move, handover.group, handover.places
-            if same not in reports or event.wall_time < reports[same].event.wall_time:
-                reports[same] = _Report(event, handover, led)
-    return sorted(reports.values(), key=lambda each: each.event.wall_time)
+            identity = event.type, handover.move, handover.group, handover.places
+            if identity not in reports or event.wall_time < reports[identity].event.wall_time:
+                reports[identity] = _Report(event, handover, led)
+    return sorted(reports.values(), key=lambda report: report.event.wall_time)
 
 
 def _is_before(one: RunEvent, other: RunEvent) -> bool:
+    """Returns whether both the order of arrival and the wall times put `first` before `second`."""
     return one.id < other.id and one.wall_time < other.wall_time
 
 
 def _by_place(reports: Sequence[_Report]) -> Iterator[list[_Report]]:
     """Yields the reports about each key range, once for all ranges with the same reports."""
-    places = [
-        [
-            (bytes.fromhex(start), END if end is None else bytes.fromhex(end))
-            for start, end in each.handover.places
-        ]
-        for each in reports
+    ranges_by_report = [_decode_ranges(report.handover) for report in reports]
+    border_set: set[bytes] = set()
+    for ranges in ranges_by_report:
+        border_set.update(*ranges)
+    borders = sorted(border_set)
+    # For the interval that begins at each border, the indexes of the reports that cover it.
+    covering: list[list[int]] = [[] for _ in borders]
+    for index, ranges in enumerate(ranges_by_report):
+        for start, end in ranges:
+            for border in range(bisect_left(borders, start), bisect_left(borders, end)):
+                covering[border].append(index)
+    for indexes in dict.fromkeys(map(tuple, covering)):
+        yield [reports[index] for index in indexes]
+
+
+def _decode_ranges(handover: Handover) -> list[tuple[bytes, bytes]]:
+    return [
+        (bytes.fromhex(start), END if end is None else bytes.fromhex(end)) for start, end in handover.places
     ]
-    cuts = sorted({cut for own in places for place in own for cut in place})
-    by_cut: list[list[int]] = [[] for _ in cuts]
-    for number, own in enumerate(places):
-        for start, end in own:
-            for cut in range(bisect_left(cuts, start), bisect_left(cuts, end)):
-                by_cut[cut].append(number)
-    for numbers in dict.fromkeys(map(tuple, by_cut)):
-        yield [reports[number] for number in numbers]
 
 
 def _at_odds(one: _Report, other: _Report) -> bool:
-    """Two groups have taken what only one of them can get by a move, or the one before the other gave."""
+    """Returns whether two groups both took the same move's range, or one took it before the other gave it."""
     if one.handover.move != other.handover.move or one.handover.group == other.handover.group:
         return False
     if one.took and other.took:
@@ -149,20 +162,20 @@ def _at_odds(one: _Report, other: _Report) -> bool:
 
 
 def _overlap(reports: Sequence[_Report]) -> tuple[_Report, _Report] | None:
-    """Signs of two groups' ownership of which the one falls into the other's time."""
+    """Returns the first reports of two groups whose tenures overlap, or None."""
     tenures = _tenures(reports)
-    for one, other in combinations(tenures, 2):
-        if one.first.handover.group != other.first.handover.group and (
-            one.first.surely_before(other.last) and other.first.surely_before(one.last)
+    for tenure, other in combinations(tenures, 2):
+        if tenure.first.handover.group != other.first.handover.group and (
+            tenure.first.surely_before(other.last) and other.first.surely_before(tenure.last)
         ):
-            return one.first, other.first
+            return tenure.first, other.first
     return None
 
 
 def _never_given(reports: Sequence[_Report], lives: _Lives) -> tuple[_Report, _Report] | None:
-    """Two groups of which the second took what the first still had."""
-    gave = {(each.handover.move, each.handover.group) for each in reports if not each.took}
-    for owner, taken in pairwise(each for each in reports if each.took):
+    """Returns two groups' `Took` reports if the second took a range that the first never gave."""
+    gave = {(report.handover.move, report.handover.group) for report in reports if not report.took}
+    for owner, taken in pairwise(report for report in reports if report.took):
         group, move = owner.handover.group, taken.handover.move
         if (
             group != taken.handover.group
@@ -175,21 +188,21 @@ def _never_given(reports: Sequence[_Report], lives: _Lives) -> tuple[_Report, _R
 
 def _tenures(reports: Sequence[_Report]) -> list[_Tenure]:
     ended, under_way = list[_Tenure](), dict[int, _Report]()
-    for each in reports:
-        group = each.handover.group
-        if each.took:
+    for report in reports:
+        group = report.handover.group
+        if report.took:
             before = under_way.pop(group, None)
             if before is not None:  # it gave the range away at an unknown time
                 ended.append(_Tenure(before, before))
-            under_way[group] = each
+            under_way[group] = report
         else:
-            ended.append(_Tenure(under_way.pop(group, each), each))
+            ended.append(_Tenure(under_way.pop(group, report), report))
     return [*ended, *(_Tenure(took, took) for took in under_way.values())]
 
 
 def _describe(one: _Report, other: _Report) -> str:
     groups = " and ".join(
-        f"group {each.handover.group} (shard {each.handover.shard}, reported by {each.event.subject})"
-        for each in (one, other)
+        f"group {report.handover.group} (shard {report.handover.shard}, reported by {report.event.subject})"
+        for report in (one, other)
     )
     return f"keys were owned twice, by {groups}"

@@ -1,4 +1,4 @@
-"""ShardedStore -> ConfigMap, headless Service, StatefulSet, PodDisruptionBudget."""
+"""Builds a ShardedStore's ConfigMap, headless Service, StatefulSet and PodDisruptionBudget."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -24,7 +24,7 @@ PROGRAM: Final = "shards"
 """The program's name in `faultlab-node`."""
 COMPONENT: Final = "node"
 STOPS_WITHIN_S: Final = 10
-"""A node hands over what it leads before it ends."""
+"""The pods' grace period, in which a node hands over the groups that it leads."""
 
 
 def store_labels(store: ShardedStore) -> dict[str, str]:
@@ -33,21 +33,21 @@ def store_labels(store: ShardedStore) -> dict[str, str]:
 
 
 def store_selector(store: ShardedStore) -> dict[str, str]:
-    """Selects the nodes' pods."""
+    """Returns the labels that select the nodes' pods."""
     return selector_labels(PROGRAM, COMPONENT, store.metadata.name)
 
 
 def store_children(
     store: ShardedStore, image: str, pods: int, directory: Sequence[str], pulls: PullPolicies = DEFAULT_PULLS
 ) -> list[Object]:
-    """Everything that a store with so many pods consists of, but for the Secret with its nodes' key.
+    """Returns the objects of a store with this many pods, except for the Secret with its nodes' key.
 
-    The ConfigMap comes first: a node that joins finds itself and the others there.
+    The ConfigMap comes first, because a node that joins finds itself and the others there.
     """
     name, labels, selector = store.metadata.name, store_labels(store), store_selector(store)
     config = shards_config(store, store_settings(store, pods), directory)
     # Settings that are applied at runtime do not restart nodes.
-    restarts_for = msgspec.structs.replace(config, settings=StoreSettings(nodes=()))
+    static_config = msgspec.structs.replace(config, settings=StoreSettings(nodes=()))
     pod = member_pod(
         PROGRAM,
         store.spec.image or image,
@@ -69,7 +69,7 @@ def store_children(
             "spec": {
                 "serviceName": name,
                 "replicas": pods,
-                # Nodes need each other to become ready; a new template reaches one after the other.
+                # Nodes need each other to become ready. A new template still reaches them one at a time.
                 "podManagementPolicy": "Parallel",
                 # A later store of this name must not start from this data. Scaling the StatefulSet by hand
                 # must not lose data, so the operator itself deletes removed nodes' volumes.
@@ -78,7 +78,7 @@ def store_children(
                 "template": {
                     "metadata": {
                         "labels": labels,
-                        "annotations": {CONFIG_HASH: digest(restarts_for, pod)},
+                        "annotations": {CONFIG_HASH: digest(static_config, pod)},
                     },
                     "spec": pod,
                 },

@@ -16,17 +16,18 @@ _MOVED: Final = {"keys_moved": "keysMoved", "keys_moved_by_modulo": "keysMovedBy
 
 def _facts(run: FinishedRun) -> dict[str, Value]:
     load_end_ns = _load_end_ns(run)
-    pictures, directors = [], []
+    snapshots: list[LoadPicture] = []
+    directory_leaders: list[str | None] = []
     for event in run.events:
         # Only the directory's leader reports the load.
-        if picture := facts_of(event, LoadPicture):
-            directors.append(event.subject)
+        if snapshot := facts_of(event, LoadPicture):
+            directory_leaders.append(event.subject)
             if (event.time_ns or 0) <= load_end_ns:
-                pictures.append(picture)
+                snapshots.append(snapshot)
     # The final read is the lab's own, and also asks nodes that have left.
-    requests = [each for each in run.operations if each.start <= load_end_ns] or run.operations
-    facts = request_facts(requests) | load_facts(pictures[-_LAST_PICTURES:])
-    facts["directory_elections"] = sum(one != other for one, other in pairwise(directors))
+    requests = [operation for operation in run.operations if operation.start <= load_end_ns] or run.operations
+    facts = request_facts(requests) | load_facts(snapshots[-_LAST_PICTURES:])
+    facts["directory_elections"] = sum(earlier != later for earlier, later in pairwise(directory_leaders))
     for fact, figure in _MOVED.items():
         if (share := run.figure(figure)) is not None:
             facts[fact] = round(100 * share, 1)
@@ -34,16 +35,16 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
 
 
 def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
-    """A node's share of the load in the last second that had any."""
+    """Returns a node's share of the load, as text, in the last second that had any load."""
     until_ns = min(at_ns, _load_end_ns(run))
-    for event, picture in with_facts(reversed(run.events), LoadPicture):
-        if (event.time_ns or 0) <= until_ns and (total := sum(picture.nodes.values())):
-            return f"{100 * picture.nodes.get(member, 0) / total:.0f} % of load"
+    for event, snapshot in with_facts(reversed(run.events), LoadPicture):
+        if (event.time_ns or 0) <= until_ns and (total := sum(snapshot.nodes.values())):
+            return f"{100 * snapshot.nodes.get(member, 0) / total:.0f} % of load"
     return ""
 
 
 def _load_end_ns(run: FinishedRun) -> int:
-    """The final read comes after the last write, and asks every key once however hot it was."""
+    """Returns the start of the last write. The final read follows it, and reads every key just once."""
     return max((operation.start for operation in run.operations if operation.is_write), default=0)
 
 

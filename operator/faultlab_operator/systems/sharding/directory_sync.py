@@ -1,8 +1,8 @@
 """Reconciles a store's directory and pods with its spec, without restarts.
 
-Nodes that join: first their pods, then the settings that name them. Nodes that leave: first the settings that
-do not name them, and only once these are reached, which is when they have given everything away, their pods
-and volumes go, from the end.
+When nodes join, their pods are created first, and then the settings name them. When nodes leave, the settings
+drop them first. Their pods and volumes are deleted, from the last, only once those settings are reached,
+which is when the nodes have given away all of their shards.
 """
 
 import logging
@@ -42,19 +42,19 @@ class SyncResult(NamedTuple):
 
 
 def directing(views: Mapping[str, MemberView]) -> ShardsStatus | None:
-    """Returns the status of the node that leads the directory."""
+    """Returns the status of the node that leads the directory, or None."""
     view = views.get(who_leads(views) or "")
     return view.status if view is not None and isinstance(view.status, ShardsStatus) else None
 
 
 class SettingsKeeper:
-    """Level-triggered; keeps nothing but what was reached last."""
+    """Sends a store's settings to its directory, and decides how many pods the store needs meanwhile."""
 
     def __init__(self, services: Services, keys: PeerKeys) -> None:
         self._services = services
         self._keys = keys
         self._reached: dict[Key, tuple[str, float]] = {}
-        """A digest of the settings, and when they were last sent."""
+        """A digest of the settings that each store last confirmed, and when it did."""
         self._cleared: dict[Key, tuple[str, int]] = {}
         """The store's uid, and the number of pods beyond which there are no volumes."""
 
@@ -63,39 +63,46 @@ class SettingsKeeper:
         self._cleared.pop(key, None)
 
     async def settle(self, key: Key, store: ShardedStore, pods_now: int | None) -> SyncResult:
-        """Sends the desired settings to the directory's leader, unless recently confirmed. `pods_now`: the
-        StatefulSet's replicas; None where there is none yet. Raises KubeError."""
-        wanted = store.spec.nodes
+        """Sends the desired settings to the directory's leader, unless it confirmed them recently.
+
+        Returns the Settled condition and the number of pods to run. `pods_now` is the StatefulSet's number of
+        replicas, or None if it does not exist yet. Raises KubeError.
+        """
+        desired = store.spec.nodes
         if pods_now is None:
-            return SyncResult((False, "Starting", "the nodes do not exist yet"), wanted)
+            return SyncResult((False, "Starting", "the nodes do not exist yet"), desired)
         settled = await self._sync(key, store)
-        known = 1 + max((number_of(node.name) for node in store.status.nodes), default=-1)
-        pods = wanted if settled[0] else max(wanted, pods_now, known)
+        known_nodes = 1 + max((number_of(node.name) for node in store.status.nodes), default=-1)
+        pods = desired if settled[0] else max(desired, pods_now, known_nodes)
         grows = pods > pods_now
-        clear = await self._clear_volumes(key, store, max(pods_now, known) if grows else pods)
+        clear = await self._clear_volumes(key, store, max(pods_now, known_nodes) if grows else pods)
         if grows and not clear:
-            waits = "volumes of nodes that were removed must be deleted first: new nodes start empty"
-            return SyncResult((False, SCALING_UP, waits), pods_now)
+            message = "volumes of nodes that were removed must be deleted first: new nodes start empty"
+            return SyncResult((False, SCALING_UP, message), pods_now)
         return SyncResult(settled, pods)
 
     async def _sync(self, key: Key, store: ShardedStore) -> ConditionValue:
-        views, wanted = self._services.members.statuses(key), store.spec.nodes
+        """Sends settings that name the desired nodes, up to the first that is not running yet.
+
+        Returns the Settled condition.
+        """
+        views, desired = self._services.members.statuses(key), store.spec.nodes
         leader = directing(views)
-        base = None if leader is None else self._services.members.admin_url(key, leader.member)
-        if leader is None or base is None:
+        admin_url = None if leader is None else self._services.members.admin_url(key, leader.member)
+        if leader is None or admin_url is None:
             return False, "NoLeader", "the directory has no leader, so the settings cannot be applied"
         known = {node.name for node in leader.nodes}
         if not known:
             return False, "Starting", f"{leader.member} has not created the map yet"
-        names = node_names(key.name, wanted)
-        away = next((name for name in names if name not in known and not _answers(views, name)), None)
-        settings = store_settings(store, wanted if away is None else number_of(away))
-        condition = await self._send(key, store, leader.member, base, settings)
-        if condition:
-            return False, _reason(leader, wanted), condition
-        if away is not None:
-            return False, SCALING_UP, f"{away} has to start before it gets shards"
-        return True, "SettingsReached", f"the store has {wanted} nodes, and its settings are applied"
+        names = node_names(key.name, desired)
+        first_absent = next((name for name in names if name not in known and not _answers(views, name)), None)
+        settings = store_settings(store, desired if first_absent is None else number_of(first_absent))
+        pending = await self._send(key, store, leader.member, admin_url, settings)
+        if pending:
+            return False, _reason(leader, desired), pending
+        if first_absent is not None:
+            return False, SCALING_UP, f"{first_absent} has to start before it gets shards"
+        return True, "SettingsReached", f"the store has {desired} nodes, and its settings are applied"
 
     async def _send(
         self, key: Key, store: ShardedStore, leader: str, base: str, settings: StoreSettings
@@ -121,22 +128,22 @@ class SettingsKeeper:
     async def _clear_volumes(self, key: Key, store: ShardedStore, count: int) -> bool:
         """Deletes the volumes of nodes beyond `count` once their pods are gone; returns whether none are
         left."""
-        kube, selector, done = self._services.kube, store_selector(store), (store.metadata.uid, count)
+        kube, selector, marker = self._services.kube, store_selector(store), (store.metadata.uid, count)
         pods = self._services.cache.list("Pod", key.namespace, selector)
         if any(number_of(pod["metadata"]["name"]) >= count for pod in pods):
             self._cleared.pop(key, None)
             return False
-        if self._cleared.get(key) == done:
+        if self._cleared.get(key) == marker:
             return True
         claims = await kube.list("PersistentVolumeClaim", key.namespace, selector)
-        left = [claim for claim in claims if number_of(claim["metadata"]["name"]) >= count]
-        for claim in left:
+        leftovers = [claim for claim in claims if number_of(claim["metadata"]["name"]) >= count]
+        for claim in leftovers:
             name, uid = claim["metadata"]["name"], claim["metadata"].get("uid")
             if not is_terminating(claim) and await kube.delete(claim["kind"], key.namespace, name, uid=uid):
                 log.info("%s: the volume %s of a removed node is deleted", key, name)
-        if left:
+        if leftovers:
             return False
-        self._cleared[key] = done
+        self._cleared[key] = marker
         return True
 
 
@@ -149,7 +156,7 @@ def _reason(leader: ShardsStatus, wanted: int) -> str:
 
 
 def _answers(views: Mapping[str, MemberView], name: str) -> bool:
-    """Whether a new node can be given shards. One that was removed earlier has to be admitted again first."""
+    """Returns whether a new node can be given shards. A node that was removed must first be readmitted."""
     view = views.get(name)
     if view is None or not view.reachable:
         return False

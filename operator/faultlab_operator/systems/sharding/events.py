@@ -11,8 +11,7 @@ from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.services import Services
 
 WAITING: Final = 32
-"""The most events queued for one store; the oldest is dropped. How many are written is bounded again by who
-writes them."""
+"""The most events queued for one store; the oldest is dropped. The event recorder has its own limit."""
 
 PUBLISHED_EVENTS: Final = {
     "LeaderElected": "Normal",
@@ -28,7 +27,7 @@ PUBLISHED_EVENTS: Final = {
     "CureRefused": "Normal",
     "InvariantViolated": "Warning",
 }
-"""The node events that become Kubernetes Events. That a move has begun is in the status."""
+"""The Kubernetes Event type for each node event that is posted. The start of a move shows in the status."""
 
 
 class StoreEventPublisher:
@@ -58,10 +57,10 @@ class StoreEventPublisher:
             unsubscribe()
 
     async def post(self, key: Key, uid: str) -> None:
-        """Writes what waits."""
-        waiting = self._waiting.get(key)
-        while waiting:
-            await self._services.announce(key, waiting.popleft(), uid=uid)
+        """Posts the store's queued Events."""
+        queue = self._waiting.get(key)
+        while queue:
+            await self._services.announce(key, queue.popleft(), uid=uid)
 
     def _on_event(self, key: Key, event: MemberEvent) -> None:
         kind = PUBLISHED_EVENTS.get(event.type)

@@ -26,7 +26,8 @@ class Failover(NamedTuple):
 
 def failovers(run: SystemRun) -> list[Failover]:
     """Returns the failovers, ordered by fault and then by shard."""
-    history, found = ShardHistory(run), []
+    history = ShardHistory(run)
+    results: list[Failover] = []
     for (start_ns, end_ns), targets in zip(run.faults, run.targets, strict=False):
         for shard in history.shards_at(start_ns):
             old = history.leader(shard, start_ns)
@@ -35,57 +36,60 @@ def failovers(run: SystemRun) -> list[Failover]:
             new = history.successor(shard, old, start_ns, end_ns)
             # A shard that moves away from a healthy node changes its leader too, but not through the fault.
             if old.node in targets or (new is not None and old.group and new.group == old.group):
-                gap = (
-                    _longest_gap(history, shard, start_ns, new.since_ns if new else end_ns)
-                    if old.group
-                    else None
-                )
-                found.append(Failover(shard, (start_ns, end_ns), old, new, gap))
-    return found
+                until_ns = new.since_ns if new else end_ns
+                gap = _longest_gap(history, shard, start_ns, until_ns) if old.group else None
+                results.append(Failover(shard, (start_ns, end_ns), old, new, gap))
+    return results
 
 
 def _longest_gap(history: ShardHistory, shard: int, start_ns: int, end_ns: int) -> tuple[int, int] | None:
+    """Returns the longest interval without an acknowledged write to the shard that overlaps the given one."""
     writes = history.writes(shard, start_ns)
     if not writes:
         return None
-    done = [time_ns for each in writes for time_ns in each.acknowledged]
-    last_start = max(each.last_start for each in writes)
-    marks = sorted([min(each.first_start for each in writes), *done, max([last_start, *done])])
+    done: list[int] = []
+    for write_times in writes:
+        done += write_times.acknowledged
+    first_start = min(write_times.first_start for write_times in writes)
+    last_start = max(write_times.last_start for write_times in writes)
+    marks = sorted([first_start, *done, max([last_start, *done])])
     gaps = [(first, last) for first, last in pairwise(marks) if last > start_ns and first < end_ns]
     return max(gaps, key=lambda gap: gap[1] - gap[0], default=None)
 
 
 def sentences(found: Sequence[Failover]) -> Iterator[Sentence]:
     led: dict[tuple[int, str], list[str]] = {}
-    for each in found:
-        led.setdefault((each.fault[0], each.old.node), []).append(str(each.shard))
+    for failover in found:
+        led.setdefault((failover.fault[0], failover.old.node), []).append(str(failover.shard))
     for (start_ns, node), shards in led.items():
-        which = f"shard{'s' if len(shards) > 1 else ''} {names(shards)}"
-        yield Sentence(start_ns, f"{node} led {which} when the fault began.")
-    for each in found:
-        if each.new is None:
-            time_ns, what = each.fault[1], f"nobody took over from {each.old.node} during the fault"
+        shards_text = f"shard{'s' if len(shards) > 1 else ''} {names(shards)}"
+        yield Sentence(start_ns, f"{node} led {shards_text} when the fault began.")
+    for failover in found:
+        old, new = failover.old, failover.new
+        if new is None:
+            time_ns, text = failover.fault[1], f"nobody took over from {old.node} during the fault"
         else:
-            time_ns = each.new.since_ns
-            moved = "" if each.new.group == each.old.group else ", when the shard moved"
-            at = "at" if each.new.group else "by"
-            what = f"{each.new.node} took over from {each.old.node} {at} {seconds(time_ns)}{moved}"
-        if each.gap is not None:
-            what += f"; no write to it succeeded for {duration(each.gap_ns)}, until {seconds(each.gap[1])}"
-        yield Sentence(time_ns, f"Shard {each.shard}: {what}.")
+            time_ns = new.since_ns
+            moved = "" if new.group == old.group else ", when the shard moved"
+            preposition = "at" if new.group else "by"
+            text = f"{new.node} took over from {old.node} {preposition} {seconds(time_ns)}{moved}"
+        if failover.gap is not None:
+            gap = f"for {duration(failover.gap_ns)}, until {seconds(failover.gap[1])}"
+            text += f"; no write to it succeeded {gap}"
+        yield Sentence(time_ns, f"Shard {failover.shard}: {text}.")
 
 
 def summary(found: Sequence[Failover]) -> str:
-    """All of them in one sentence; there must be at least one."""
-    clauses = []
-    for who, own in (
-        ("other nodes", [each for each in found if each.new]),
-        ("nobody", [each for each in found if not each.new]),
-    ):
-        if own:
-            shards = counted(len({each.shard for each in own}), "shard")
-            clauses.append(f"{who} took over {shards} from {names(sorted({each.old.node for each in own}))}")
-    worst = max(found, key=lambda each: each.gap_ns)
+    """Describes all failovers in one sentence. There must be at least one."""
+    clauses: list[str] = []
+    completed = [failover for failover in found if failover.new]
+    incomplete = [failover for failover in found if not failover.new]
+    for successor, group in (("other nodes", completed), ("nobody", incomplete)):
+        if group:
+            shards = counted(len({failover.shard for failover in group}), "shard")
+            old_leaders = names(sorted({failover.old.node for failover in group}))
+            clauses.append(f"{successor} took over {shards} from {old_leaders}")
+    worst = max(found, key=lambda failover: failover.gap_ns)
     if worst.gap:
         clauses.append(
             f"while waiting for a new leader, shard {worst.shard} went longest without a successful write, "

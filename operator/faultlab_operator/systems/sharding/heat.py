@@ -1,10 +1,12 @@
-"""How a store's load was spread over a run, in numbers and as a heat map, from the directory leader's events:
-`LoadSeen` once a second, and its decisions. Pure."""
+"""Computes how a store's load was spread over a run, in numbers and as a heat map. Pure.
+
+The input is the directory leader's events: `LoadSeen` once a second, and its decisions.
+"""
 
 import re
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from statistics import fmean
 from typing import Final, NamedTuple
 
@@ -24,7 +26,7 @@ WINDOW_S: Final = 5
 MAX_COLUMNS: Final = 120
 """A longer run has columns of several seconds."""
 MAX_SHARDS: Final = 16
-"""Rows; of more shards the coolest share one."""
+"""The most rows for shards. With more shards, the coolest share one row."""
 MAX_MARKS: Final = 12
 MARKED: Final = ("CureApplied", "HotSpotFound", "CureEnded", "MoveCancelled", "MoveDone", "HotSpotGone")
 """The events to mark, most significant first; if there are too many, the last are omitted."""
@@ -37,7 +39,7 @@ ABOUT: Final = (
 
 
 class Picture(NamedTuple):
-    """The load of the second before a moment on the history's clock."""
+    """The load during the second before `at_ns`, a time on the history's clock."""
 
     at_ns: int
     load: LoadPicture
@@ -53,26 +55,26 @@ class Spread(NamedTuple):
 
     @property
     def max_to_mean(self) -> float | None:
-        """None where there was no load."""
+        """The busiest node's load divided by the mean; None if there was no load."""
         total = sum(self.nodes.values())
         return max(self.nodes.values()) * len(self.nodes) / total if total else None
 
 
 def under_load(run: SystemRun) -> SystemRun:
-    """Trims the run to the load's duration, because the final reads cause heat of their own."""
+    """Returns the run without the events after the last write, since the final reads add load."""
     last = totals(run.operations).last_write_ns
     if last is None:
         return run
     until_ns = last + NS_PER_S // 10
-    return run._replace(events=[each for each in run.events if (each.time_ns or 0) <= until_ns])
+    return run._replace(events=[event for event in run.events if (event.time_ns or 0) <= until_ns])
 
 
 def pictures(run: SystemRun) -> list[Picture]:
-    """Returns the samples taken while the load ran, excluding the final reads."""
+    """Returns the load snapshots taken while the load ran, excluding the final reads."""
     if not run.operations:
         return []
-    whole = totals(run.operations)
-    first, last = whole.first_write_ns, whole.last_write_ns
+    run_totals = totals(run.operations)
+    first, last = run_totals.first_write_ns, run_totals.last_write_ns
     if first is None or last is None:
         first, last = run.operations[0].start, run.operations[-1].start
     return [
@@ -83,25 +85,28 @@ def pictures(run: SystemRun) -> list[Picture]:
 
 
 def spread(seen: Sequence[Picture], until_ns: int | None = None, seconds: int = WINDOW_S) -> Spread | None:
-    """Averaged over the seconds before a given time, or over the whole run; None without samples."""
-    before = [each.load for each in seen if until_ns is None or each.at_ns <= until_ns][-seconds:]
+    """Averages the last `seconds` snapshots up to `until_ns`, or up to the end; None if there are none."""
+    before = [snapshot.load for snapshot in seen if until_ns is None or snapshot.at_ns <= until_ns][-seconds:]
     if not before:
         return None
     latest = before[-1]
     led = Counter(latest.led.values())
     return Spread(
-        nodes=_mean([each.nodes for each in before], latest.nodes),
-        shards=_mean([each.shards for each in before], latest.shards),
+        nodes=_mean([load.nodes for load in before], latest.nodes),
+        shards=_mean([load.shards for load in before], latest.shards),
         led={name: led[name] for name in latest.nodes},
     )
 
 
 def _mean(loads: Sequence[Mapping[str, float]], names: Iterable[str]) -> dict[str, float]:
-    return {name: sum(load.get(name, 0.0) for load in loads) / len(loads) for name in names}
+    means: dict[str, float] = {}
+    for name in names:
+        means[name] = sum(load.get(name, 0.0) for load in loads) / len(loads)
+    return means
 
 
 def balance(run: SystemRun) -> Measurement:
-    """The busiest node's load relative to the mean, over the load's last seconds."""
+    """Measures the busiest node's load relative to the mean, over the load's last seconds."""
     last = spread(pictures(run))
     value = None if last is None else last.max_to_mean
     if last is None or value is None:
@@ -117,7 +122,7 @@ def balance(run: SystemRun) -> Measurement:
 
 
 def first_cure_ns(events: Sequence[RunEvent]) -> int | None:
-    """When something was first done about a hot spot."""
+    """Returns when the first mitigation was applied or the first move began; None if neither happened."""
     return next((event.time_ns for event in events if event.type in ("CureApplied", "MoveBegun")), None)
 
 
@@ -130,21 +135,21 @@ def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
     ]
     if not samples:
         return None
-    samples.sort(key=lambda each: each[0])
-    # Pictures come a little early or late: each is to lie in the middle of what is its own.
+    samples.sort(key=lambda sample: sample[0])
+    # Snapshots come a little early or late, so each should lie in the middle of its column.
     first_ns = samples[0][0] - NS_PER_S // 2
     seconds = (samples[-1][0] - first_ns) // NS_PER_S + 1
     column_ns = -(-seconds // MAX_COLUMNS) * NS_PER_S
     ends = range(first_ns + column_ns, samples[-1][0] + column_ns, column_ns)
     columns = [_samples_in(samples, end_ns - column_ns, end_ns) for end_ns in ends]
-    nodes = _rows(NODES, [[each.nodes for each in column] for column in columns])
-    shards = _rows("shards", [[each.shards for each in column] for column in columns])
+    nodes = _rows(NODES, columns, lambda snapshot: snapshot.nodes)
+    shards = _rows("shards", columns, lambda snapshot: snapshot.shards)
     rows = (*nodes, *_hottest(shards))
     return HeatMap(
         title="Load of nodes and shards",
         about=ABOUT,
         unit="operations/s",
-        start_ns=first_ns - NS_PER_S // 2,  # a picture is of the second before it
+        start_ns=first_ns - NS_PER_S // 2,  # A snapshot covers the second before it.
         column_ns=column_ns,
         rows=rows,
         marks=_marks(events, {row.name for row in rows}),
@@ -156,21 +161,31 @@ def _samples_in(
 ) -> list[LoadPicture]:
     """Returns the samples that fall into one column. An empty column takes the next sample, unless that is
     late."""
-    begin, end = (bisect_right(samples, moment, key=lambda each: each[0]) for moment in (after_ns, until_ns))
+    begin = bisect_right(samples, after_ns, key=lambda sample: sample[0])
+    end = bisect_right(samples, until_ns, key=lambda sample: sample[0])
     if begin == end and end < len(samples) and samples[end][0] <= until_ns + NS_PER_S // 2:
         end += 1
-    return [picture for _, picture in samples[begin:end]]
+    return [snapshot for _, snapshot in samples[begin:end]]
 
 
-def _rows(group: str, columns: Sequence[Sequence[Mapping[str, float]]]) -> list[HeatRow]:
-    """A row for each name that was ever reported."""
-    names = {name for column in columns for picture in column for name in picture}
-    return [
-        HeatRow(
-            name, group, tuple(_average(each[name] for each in column if name in each) for column in columns)
-        )
-        for name in sorted(names, key=_in_order)
-    ]
+def _rows(
+    group: str,
+    columns: Sequence[Sequence[LoadPicture]],
+    get_loads: Callable[[LoadPicture], Mapping[str, float]],
+) -> list[HeatRow]:
+    """Returns a row for each name that was ever reported. `get_loads` picks a snapshot's nodes or shards."""
+    loads_by_column = [list(map(get_loads, column)) for column in columns]
+    names: set[str] = set()
+    for column_loads in loads_by_column:
+        names.update(*column_loads)
+    rows: list[HeatRow] = []
+    for name in sorted(names, key=_in_order):
+        values: list[float | None] = []
+        for column_loads in loads_by_column:
+            reported = [loads[name] for loads in column_loads if name in loads]
+            values.append(_average(reported))
+        rows.append(HeatRow(name, group, tuple(values)))
+    return rows
 
 
 def _average(values: Iterable[float | None]) -> float | None:
@@ -179,7 +194,7 @@ def _average(values: Iterable[float | None]) -> float | None:
 
 
 def _in_order(name: str) -> list[tuple[int, str]]:
-    """`shard 10` comes after `shard 9`."""
+    """Returns a sort key by which `shard 10` comes after `shard 9`."""
     return [(int(part), "") if part.isdigit() else (-1, part) for part in re.split(r"(\d+)", name)]
 
 
@@ -195,13 +210,13 @@ def _hottest(shards: Sequence[HeatRow]) -> list[HeatRow]:
 
 
 def _marks(events: Sequence[RunEvent], rows: set[str]) -> tuple[HeatMark, ...]:
-    """The most significant decisions, each in the row of the shard that it concerns, or else of the node."""
+    """Returns marks for the most significant decisions, each in the row of its shard, or else of its node."""
     notable = [
         (event, notice)
         for event, notice in with_facts(events, Notice)
         if event.type in MARKED and event.time_ns is not None and event.time_ns > 0
     ]
-    notable.sort(key=lambda each: (MARKED.index(each[0].type), each[0].time_ns))
+    notable.sort(key=lambda pair: (MARKED.index(pair[0].type), pair[0].time_ns))
     marks = []
     for event, notice in notable[:MAX_MARKS]:
         row = notice.node if notice.shard is None else f"shard {notice.shard}"
@@ -210,7 +225,7 @@ def _marks(events: Sequence[RunEvent], rows: set[str]) -> tuple[HeatMark, ...]:
 
 
 def in_words(notice: Notice) -> str:
-    """The description as a sentence begins: with a capital, unless that would change a node's name."""
+    """Returns a notice's description with a capital first letter, unless it begins with a node's name."""
     text = notice.description
     if notice.node is not None and text.startswith(notice.node):
         return text

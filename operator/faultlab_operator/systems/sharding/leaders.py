@@ -1,4 +1,4 @@
-"""Which shard owned a key and which node led it at any moment of a run, from the nodes' events. Pure."""
+"""Derives from the nodes' events which shard owned a key, and which node led it, at any time. Pure."""
 
 from array import array
 from dataclasses import dataclass, field
@@ -13,7 +13,10 @@ from faultlab_operator.systems.contract import SystemRun
 class Leader(NamedTuple):
     node: str
     group: int | None
-    """The Raft group that holds the shard. A move gives it a new one. None if known from samples only."""
+    """The Raft group that has the shard, which changes with a move.
+
+    None if only snapshots show the leader.
+    """
     since_ns: int
 
 
@@ -27,7 +30,7 @@ class WriteTimes:
 
 
 class ShardHistory:
-    """Times are nanoseconds on the history's clock."""
+    """The owners and leaders of a run's shards over time. Times are nanoseconds on the history's clock."""
 
     def __init__(self, run: SystemRun) -> None:
         self._run = run
@@ -37,7 +40,7 @@ class ShardHistory:
         )
         self._handovers: dict[Handover, int] = {}
         self._elections: dict[int | None, list[tuple[int, int, str]]] = {}
-        """By group: term, time and winner."""
+        """The (term, time, winner) of each election, by group."""
         self._samples: list[tuple[int, LoadPicture]] = []
         for time_ns, event in self._events:
             if event.type == "Took" and (handover := facts_of(event, Handover)):
@@ -45,20 +48,25 @@ class ShardHistory:
                 self._handovers.setdefault(handover, time_ns)
             elif (led := facts_of(event, GroupLed)) and event.subject:
                 self._elections.setdefault(led.group, []).append((event.term or 0, time_ns, event.subject))
-            elif picture := facts_of(event, LoadPicture):
-                self._samples.append((time_ns, picture))
+            elif snapshot := facts_of(event, LoadPicture):
+                self._samples.append((time_ns, snapshot))
 
     def shards_at(self, time_ns: int) -> list[int]:
         """Returns the shards that own keys at this time, which excludes merged ones."""
         taken = self._taken(time_ns)
-        borders = {border or "" for handover in taken for piece in handover.places for border in piece}
+        borders: set[str] = set()
+        for handover in taken:
+            for token_range in handover.places:
+                borders.update(border or "" for border in token_range)
         owners = {shard for border in borders if (shard := _owner(taken, border))}
         return sorted(owners | (self._sampled(time_ns).keys() - {handover.shard for handover in taken}))
 
     def leader(self, shard: int, time_ns: int) -> Leader | None:
-        """The node elected last; None if the events do not show it."""
-        group = next((each.group for each in self._taken(time_ns) if each.shard == shard), None)
-        elections = [each for each in self._elections.get(group, ()) if each[1] <= time_ns]
+        """Returns the node that was elected last for the shard by this time; None if the events do not show
+        it.
+        """
+        group = next((handover.group for handover in self._taken(time_ns) if handover.shard == shard), None)
+        elections = [election for election in self._elections.get(group, ()) if election[1] <= time_ns]
         if group is None or not elections:
             sampled = self._sampled(time_ns).get(shard)
             return Leader(sampled, None, time_ns) if sampled else None
@@ -66,7 +74,7 @@ class ShardHistory:
         return Leader(node, group, since_ns)
 
     def successor(self, shard: int, old: Leader, start_ns: int, end_ns: int) -> Leader | None:
-        """The first other node to lead the shard in that time, through an election or a move."""
+        """Returns the first other node to lead the shard in that interval, through an election or a move."""
         for time_ns, event in self._events:
             if start_ns < time_ns <= end_ns and event.type in ("ShardLed", "Took", "LoadSeen"):
                 new = self.leader(shard, time_ns)
@@ -75,52 +83,58 @@ class ShardHistory:
         return None
 
     def writes(self, shard: int, time_ns: int) -> list[WriteTimes]:
-        """All writes of the run to the places that the shard owned at that time."""
+        """Returns the times of the whole run's writes to the tokens that the shard owned at this time."""
         taken = self._taken(time_ns)
-        return [times for place, times in self._writes_by_place.items() if _owner(taken, place) == shard]
+        return [times for token, times in self._writes_by_place.items() if _owner(taken, token) == shard]
 
     def _taken(self, time_ns: int) -> list[Handover]:
-        """The latest first."""
+        """Returns the `Took` handovers up to this time, the latest first."""
         return [handover for handover, at_ns in reversed(self._handovers.items()) if at_ns <= time_ns]
 
     @cached_property
     def _writes_by_place(self) -> dict[str, WriteTimes]:
-        # Its table of slots takes 1 MB, and the operator's own process judges nothing.
+        # Imported late: its table of slots takes 1 MB, and the operator's own process judges nothing.
         from faultlab.systems.sharding.placement.space import Space
 
-        cures = {
-            each.cure
-            for event, each in with_facts(self._run.events, CureNotice)
+        mitigations = {
+            notice.cure
+            for event, notice in with_facts(self._run.events, CureNotice)
             if event.type == "CureApplied"
         }
-        if cures & {"scatter", "subShard"}:
+        if mitigations & {"scatter", "subShard"}:
             return {}  # These store a key under other names, so the key no longer identifies its shard.
         partitioning = self._run.settings.get("partitioning") or {}
         space = Space(
             "keys" if partitioning.get("type") == "range" else "slots",
             partitioning.get("hashFunction") or "crc16",
         )
-        found: dict[str, WriteTimes] = {}
+        by_token: dict[str, WriteTimes] = {}
         for op in self._run.operations:
             if op.is_write and op.key is not None:
-                place = space.place(op.key.encode()).hex()
-                times = found.get(place) or found.setdefault(place, WriteTimes(op.start, op.start))
+                token = space.place(op.key.encode()).hex()
+                times = by_token.get(token) or by_token.setdefault(token, WriteTimes(op.start, op.start))
                 times.last_start = op.start
                 if op.outcome == "ok" and op.completed is not None:
                     times.acknowledged.append(op.completed)
-        return found
+        return by_token
 
     def _sampled(self, time_ns: int) -> dict[int, str]:
-        """Leaders as the directory reports them once a second. Of a store that is older than the run nothing
-        else is known, because its earlier events are not recorded."""
-        for at_ns, picture in reversed(self._samples):
+        """Returns each shard's leader from the last load snapshot up to this time.
+
+        For a store that is older than the run nothing else is known, because its earlier events are not
+        recorded.
+        """
+        for at_ns, snapshot in reversed(self._samples):
             if at_ns <= time_ns:
-                return {int(name.removeprefix("shard ")): node for name, node in picture.led.items()}
+                return {int(name.removeprefix("shard ")): node for name, node in snapshot.led.items()}
         return {}
 
 
 def _owner(latest_first: list[Handover], place: str) -> int | None:
-    """Places are in hex, which sorts as their bytes do."""
+    """Returns the shard that last took the token, or None.
+
+    Tokens are in hex, which sorts as their bytes do.
+    """
     for handover in latest_first:
         if any(start <= place and (end is None or place < end) for start, end in handover.places):
             return handover.shard

@@ -21,10 +21,10 @@ class Movement(NamedTuple):
     moved: float
     """The share of those keys that is on another node than before."""
     modulo: float
-    """The share that would be, were each key on the node `hash % n`."""
+    """The share that would have moved if each key were on the node `hash % n`."""
 
     def remark(self) -> str:
-        """Both shares in a sentence."""
+        """Returns a sentence with both shares."""
         return (
             f"Going from {self.nodes_before} to {counted(self.nodes_after, 'node')} "
             f"moved {percent(self.moved)} of the {counted(self.keys, 'key')}; "
@@ -32,7 +32,6 @@ class Movement(NamedTuple):
         )
 
     def figures(self) -> tuple[Figure, ...]:
-        """Both shares as tiles."""
         return (
             Figure("keysMoved", "Keys moved", self.moved, "share"),
             Figure("keysMovedByModulo", "Keys that hash % n would move", self.modulo, "share"),
@@ -40,19 +39,20 @@ class Movement(NamedTuple):
 
 
 def movement(run: SystemRun) -> Movement | None:
-    """None unless keys are placed by their hash, each on one node, and the number of nodes has changed.
+    """Returns how many keys moved when the number of nodes changed.
 
-    With several copies a key moves and stays at the same time, which `hash % n` has no counterpart for.
+    Returns None unless keys are placed by their hash, each on one node, and the number of nodes has changed.
+    With several copies a key moves and stays at the same time, for which `hash % n` has no counterpart.
     """
     partitioning = run.settings.get("partitioning") or {}
     if partitioning.get("type") == "range" or run.settings.get("replicas") != 1:
         return None
     before, after = _owners(run.events, moves=False), _owners(run.events, moves=True)
     count_before, count_after = len(set(before)), len(set(after))
-    keys = {each.key for each in run.operations if each.key and each.f != "read" and each.outcome == "ok"}
+    keys = {op.key for op in run.operations if op.key and op.f != "read" and op.outcome == "ok"}
     if not keys or None in before or None in after or count_before == count_after:
         return None
-    # Its table of slots takes 1 MB, and the operator's own process judges nothing.
+    # Imported late: its table of slots takes 1 MB, and the operator's own process judges nothing.
     from faultlab.systems.sharding.placement.space import Space
 
     space = Space("slots", partitioning.get("hashFunction") or "crc16")
@@ -67,15 +67,15 @@ def movement(run: SystemRun) -> Movement | None:
 
 
 def keys_moved(run: SystemRun) -> Measurement:
-    """The measure `keysMoved`."""
-    found = movement(run)
-    if found is None:
+    """Measures the share of keys that moved to another node, for the check `keysMoved`."""
+    key_movement = movement(run)
+    if key_movement is None:
         return Measurement(
             None,
             "it needs `replicas: 1`, keys placed by their hash, and a node that joined or left under load",
         )
-    clause = f"{percent(found.moved)} of the keys moved to another node"
-    return Measurement(found.moved, clause, Damage(found.moved, "share", clause))
+    clause = f"{percent(key_movement.moved)} of the keys moved to another node"
+    return Measurement(key_movement.moved, clause, Damage(key_movement.moved, "share", clause))
 
 
 def _owners(events: Sequence[RunEvent], *, moves: bool) -> list[str | None]:
@@ -91,7 +91,7 @@ def _owners(events: Sequence[RunEvent], *, moves: bool) -> list[str | None]:
         elif event.type == "Took" and (took := facts_of(event, Handover)) and (moves or not took.move):
             handovers.append(took)
     # A node that restarts may report an old handover again.
-    for took in sorted(handovers, key=lambda each: each.move):
+    for took in sorted(handovers, key=lambda handover: handover.move):
         for start, end in took.places:
             first, last = int(start or "0", 16), SLOTS if end is None else int(end, 16)
             groups[first:last] = [took.group] * (last - first)
@@ -99,5 +99,5 @@ def _owners(events: Sequence[RunEvent], *, moves: bool) -> list[str | None]:
 
 
 def _share(flags: Iterable[bool]) -> float:
-    found = list(flags)
-    return sum(found) / len(found)
+    values = list(flags)
+    return sum(values) / len(values)

@@ -30,7 +30,7 @@ POLL_INTERVAL_S: Final = 2.0
 
 
 class ShardedStoreReconciler:
-    """Level-triggered; remembers only what it last applied and sent, and when."""
+    """Creates each ShardedStore's objects, sends its settings to its directory, and writes its status."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -53,9 +53,9 @@ class ShardedStoreReconciler:
             store = ShardedStore.parse(obj)
         except ValidationError as error:
             raise BadSpec(f"{key}: {model_problem(error)}") from error
-        there = self._services.cache.get("StatefulSet", key.namespace, key.name)
-        pods_now = None if there is None else int(there["spec"].get("replicas", 1))
-        condition = await self._in_the_way(key, store, there)
+        stateful_set = self._services.cache.get("StatefulSet", key.namespace, key.name)
+        pods_now = None if stateful_set is None else int(stateful_set["spec"].get("replicas", 1))
+        condition = await self._in_the_way(key, store, stateful_set)
         if condition is not None:
             return await self._write_status(key, store, condition, pods_now or 0)
         await self._note_directory(key, store, pods_now)
@@ -108,15 +108,15 @@ class ShardedStoreReconciler:
         await self._services.kube.patch_status(*key, store.status.wire(), uid=store.metadata.uid)
 
     def _follow(self, key: Key, store: ShardedStore, pods: int) -> None:
-        found = self._services.cache.list("Pod", key.namespace, store_selector(store))
-        follow_pods(self._services, key, node_names(key.name, pods), found, ShardsStatus)
+        node_pods = self._services.cache.list("Pod", key.namespace, store_selector(store))
+        follow_pods(self._services, key, node_names(key.name, pods), node_pods, ShardsStatus)
         self._events.watch(key)
 
     async def _write_status(self, key: Key, store: ShardedStore, settled: ConditionValue, pods: int) -> float:
         """Writes the status, and returns the requeue delay."""
         views = self._services.members.statuses(key)
-        found = self._services.cache.list("Pod", key.namespace, store_selector(store))
+        node_pods = self._services.cache.list("Pod", key.namespace, store_selector(store))
         now = self._services.clock.now()
-        status = store_status(store, views, directing(views), settled, found, pods, now)
+        status = store_status(store, views, directing(views), settled, node_pods, pods, now)
         await self._services.kube.patch_status(*key, status.wire(), uid=store.metadata.uid)
         return POLL_INTERVAL_S if condition_is(status.conditions, "Ready") else UNSETTLED_S

@@ -17,16 +17,19 @@ NO_CAPACITY: Final = "BUSY"
 
 
 def refused(run: SystemRun) -> Measurement:
-    """The part of the load's last seconds that was refused: what is read after the last write is no load."""
+    """Measures the share of operations in the load's last seconds that were refused for lack of capacity.
+
+    The load ends with its last write, so the final reads do not count.
+    """
     last = totals(run.operations).last_write_ns
     if last is None:
         return Measurement(None, "the load wrote nothing, so its end time is unknown")
     load = list(between(run.operations, last - WINDOW_S * NS_PER_S + 1, last + 1))
-    busy = [each.start for each in load if (each.error or "").startswith(NO_CAPACITY)]
-    share, why = len(busy) / len(load), "operations were refused for lack of capacity"
+    busy = [operation.start for operation in load if (operation.error or "").startswith(NO_CAPACITY)]
+    share, clause = len(busy) / len(load), "operations were refused for lack of capacity"
     return Measurement(
         share,
-        f"in the last {WINDOW_S} s {len(busy):,} of {len(load):,} {why}",
-        Damage(share, "share", f"in the end {percent(share)} of {why}", onsets(busy)),
+        f"in the last {WINDOW_S} s {len(busy):,} of {len(load):,} {clause}",
+        Damage(share, "share", f"in the end {percent(share)} of {clause}", onsets(busy)),
         (Figure("refusedInTheEnd", "Refused for lack of capacity in the end", share, "share", harm=True),),
     )

@@ -20,7 +20,7 @@ from faultlab_operator.resources.base import (
 from faultlab_operator.systems.sharding.spec import MOST_NODES, ShardedStoreSpec
 
 MOST_SHOWN: Final = 128
-"""Shards in a status: more than a store can have."""
+"""The most shards or moves in a status, which is more than a store can have."""
 MOST_HOT_KEYS: Final = 10
 MOST_DECISIONS: Final = 20
 LONGEST_KEY: Final = 128

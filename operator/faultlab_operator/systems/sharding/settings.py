@@ -20,12 +20,12 @@ DIRECTORY_REPLICAS: Final = 3
 
 
 def node_names(name: str, nodes: int) -> tuple[str, ...]:
-    """The nodes' names, which are their pods'."""
+    """Returns the nodes' names, which are also their pods' names."""
     return tuple(f"{name}-{index}" for index in range(nodes))
 
 
 def number_of(node: str) -> int:
-    """The number at the end of a node's name."""
+    """Returns the number at the end of a node's name."""
     return int(node.rpartition("-")[2])
 
 
@@ -36,8 +36,7 @@ def directory_of(names: Collection[str]) -> tuple[str, ...]:
 
 
 def node_addresses(store: ShardedStore, nodes: int | None = None) -> tuple[PeerAddress, ...]:
-    """Every node (as many as wanted, if no number is given) with the host name under which pods in and
-    outside of the store reach it."""
+    """Returns each node's name and DNS name. `nodes` defaults to the number in the spec."""
     metadata = store.metadata
     names = node_names(metadata.name, store.spec.nodes if nodes is None else nodes)
     return tuple(
@@ -69,7 +68,7 @@ def store_settings(store: ShardedStore, nodes: int) -> StoreSettings:
 
 
 def shards_config(store: ShardedStore, settings: StoreSettings, directory: Collection[str]) -> ShardsConfig:
-    """The configuration that all nodes read."""
+    """Returns the configuration that all nodes read."""
     spec = store.spec
     partitioning = spec.partitioning
     return ShardsConfig(
@@ -91,14 +90,16 @@ def shards_config(store: ShardedStore, settings: StoreSettings, directory: Colle
 
 
 def nodes_in(manifest: Mapping[str, Any]) -> int:
-    """How many nodes a manifest asks for, as on the wire."""
+    """Returns how many nodes a raw manifest asks for."""
     spec = manifest.get("spec") or {}
     return int(spec.get("nodes") or ShardedStoreSpec.model_fields["nodes"].default)
 
 
 def weak_reads(spec: Mapping[str, Any]) -> str:
-    """The setting by which reads may be stale, as a spec on the wire has it; empty where they must not.
-    Followers that answer reads ask the leader first how far they must be."""
+    """Returns the setting in a raw spec that allows stale reads, or "" if reads must not be stale.
+
+    Only the cache does. Followers that answer reads first get a read index from the leader.
+    """
     mitigator = spec.get("mitigator") or {}
     caches = "cache" in (mitigator.get("allow") or Mitigation().allow)
     return "mitigator.allow: [cache]" if caches and mitigator.get("mode") == "act" else ""

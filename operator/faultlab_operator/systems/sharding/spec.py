@@ -25,8 +25,10 @@ Rate = Annotated[int, Field(ge=1, le=1_000_000)]
 
 
 def _same(field: str, default: str) -> str:
-    """CEL: the field is as it was, whether or not its default is written out."""
-    now, before = (f"(has({who}.{field}) ? {who}.{field} : {default})" for who in ("self", "oldSelf"))
+    """Returns a CEL expression that is true if the field is unchanged, counting an omitted default."""
+    now, before = (
+        f"(has({variable}.{field}) ? {variable}.{field} : {default})" for variable in ("self", "oldSelf")
+    )
     return f"{now} == {before}"
 
 

@@ -1,4 +1,4 @@
-"""A ShardedStore's status from what was observed: pure functions."""
+"""Builds a ShardedStore's status from what was observed. Pure."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
@@ -27,7 +27,7 @@ from faultlab_operator.systems.sharding.resource import (
 from faultlab_operator.systems.sharding.settings import node_names, number_of
 
 SETTLED: Final = "Settled"
-"""The condition that says whether the store is as its spec wants it."""
+"""The condition that says whether the store matches its spec."""
 TEXT: Final = 1024
 
 
@@ -40,22 +40,28 @@ def store_status(
     wanted_pods: int,
     now: datetime,
 ) -> ShardedStoreStatus:
-    """The whole status. `leader`: what the node says that leads the directory; while there is none, what was
-    known of the map stays."""
+    """Returns the store's whole status.
+
+    `leader` is the status of the node that leads the directory. While there is none, the last known map is
+    kept.
+    """
     before, metadata = store.status, store.metadata
-    wanted = node_names(metadata.name, store.spec.nodes)
-    serve = _serve(wanted, views, leader, pods)
+    desired_nodes = node_names(metadata.name, store.spec.nodes)
+    serving = _serve(desired_nodes, views, leader, pods)
     conditions = before.conditions
-    for kind, condition in (("Ready", settled if serve[0] and not settled[0] else serve), (SETTLED, settled)):
+    for kind, condition in (
+        ("Ready", settled if serving[0] and not settled[0] else serving),
+        (SETTLED, settled),
+    ):
         conditions = set_condition(conditions, kind, *condition, generation=metadata.generation, now=now)
-    ready = sum(_is_ready(views, name) for name in wanted)
+    ready = sum(_is_ready(views, name) for name in desired_nodes)
     status = before.model_copy(
         update={
             "observed_generation": metadata.generation,
             "conditions": conditions,
             "replicas": wanted_pods,
             "selector": ",".join(f"{key}={value}" for key, value in sorted(store_selector(store).items())),
-            "ready_nodes": f"{ready}/{len(wanted)}",
+            "ready_nodes": f"{ready}/{len(desired_nodes)}",
             "leader": None if leader is None else leader.member,
             "nodes": _nodes(node_names(metadata.name, wanted_pods), views, leader, before.nodes),
         }
@@ -74,19 +80,20 @@ def _serve(
     leader: ShardsStatus | None,
     pods: Sequence[Mapping[str, Any]],
 ) -> ConditionValue:
-    waiting = [name for name in wanted if not _is_ready(views, name)]
-    if waiting:
-        troubles = {pod["metadata"]["name"]: pod_trouble(pod) for pod in pods}
-        why = [f"; {name}: {troubles[name]}" for name in waiting if troubles.get(name)]
-        reasons = [f"; {name}: {reason}" for name in waiting if (reason := _own_reason(views, name))]
-        return False, "NodesNotReady", f"not ready: {', '.join(waiting)}{''.join(why[:1] + reasons[:1])}"
+    not_ready = [name for name in wanted if not _is_ready(views, name)]
+    if not_ready:
+        pod_errors = {pod["metadata"]["name"]: pod_trouble(pod) for pod in pods}
+        errors = [f"; {name}: {pod_errors[name]}" for name in not_ready if pod_errors.get(name)]
+        reasons = [f"; {name}: {reason}" for name in not_ready if (reason := _own_reason(views, name))]
+        details = "".join(errors[:1] + reasons[:1])
+        return False, "NodesNotReady", f"not ready: {', '.join(not_ready)}{details}"
     if leader is None:
         return False, "NoLeader", "all nodes are ready, but none leads the directory"
     return True, "AllNodesReady", f"{len(wanted)} of {len(wanted)} nodes are ready"
 
 
 def _own_reason(views: Mapping[str, MemberView], name: str) -> str | None:
-    """Why a node says that it is not ready."""
+    """Returns the reason that a node itself gives for not being ready, or None."""
     view = views.get(name)
     if view is None or not view.reachable or not isinstance(view.status, ShardsStatus):
         return None
@@ -163,7 +170,7 @@ def _directory(leader: ShardsStatus) -> dict[str, object]:
             for hot in leader.hot_keys[:MOST_HOT_KEYS]
         ],
         "decisions": [
-            Decision(at=each.at, cure=each.cure, what=each.what[:TEXT], acted=each.acted)
-            for each in leader.decisions[-MOST_DECISIONS:]
+            Decision(at=decision.at, cure=decision.cure, what=decision.what[:TEXT], acted=decision.acted)
+            for decision in leader.decisions[-MOST_DECISIONS:]
         ],
     }

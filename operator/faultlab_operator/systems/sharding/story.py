@@ -1,4 +1,4 @@
-"""A sharded store's part of a run's story: failovers, decisions about hot spots, and moves. Pure."""
+"""A sharded store's sentences in a run's story: failovers, decisions about hot spots, and moves. Pure."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -13,9 +13,9 @@ from faultlab_operator.systems.sharding.failover import Failover, failovers, sen
 from faultlab_operator.systems.sharding.heat import in_words, under_load
 
 MAX_DECISIONS: Final = 12
-"""Further ones are only counted."""
+"""The most decisions that get a sentence. Further ones are only counted."""
 DECISIONS: Final = ("CureApplied", "CureRefused", "CureEnded", "MoveCancelled")
-"""Each says what was hot, and why this was done."""
+"""The types of the events that report a decision, with what was hot and why it was made."""
 DIRECTORY: Final = (
     "Each shard has its own leader; the directory leader keeps the map of shards and directs moves."
 )
@@ -27,17 +27,17 @@ def story(run: SystemRun) -> ReportSection:
     moved = len({event.index for event in run.events if event.type == "MoveDone"})
     totals = _totals(moved, len(decided))
     if run.faults:
-        found = failovers(run)
-        headline = [summary(found)] if found else []
+        shard_failovers = failovers(run)
+        headline = [summary(shard_failovers)] if shard_failovers else []
     else:
-        found = []
+        shard_failovers = []
         headline = [decided[0].text] if decided else totals[:1]
     return ReportSection(
-        timed=(*sentences(found), *decided[:MAX_DECISIONS]),
+        timed=(*sentences(shard_failovers), *decided[:MAX_DECISIONS]),
         story=(*totals, DIRECTORY),
         headline=tuple(headline),
-        figures=_figures(found, moved),
-        failover=_slowest_failover(found),
+        figures=_figures(shard_failovers, moved),
+        failover=_slowest_failover(shard_failovers),
     )
 
 
@@ -67,7 +67,7 @@ def _totals(moves: int, decisions: int) -> list[str]:
 def _figures(found: Sequence[Failover], moves: int) -> tuple[Figure, ...]:
     figures = []
     if found:
-        taken_over = len({each.shard for each in found if each.new})
+        taken_over = len({failover.shard for failover in found if failover.new})
         figures.append(Figure("shardsTakenOver", "Shards that got a new leader", taken_over))
     figures.append(Figure("shardMoves", "Moves, splits and merges", moves))
     return tuple(figures)
@@ -75,7 +75,7 @@ def _figures(found: Sequence[Failover], moves: int) -> tuple[Figure, ...]:
 
 def _slowest_failover(found: Sequence[Failover]) -> tuple[float | None, str]:
     """Returns the longest failover in ms with its meaning, or None with the reason why there is none."""
-    slowest_ns = max((each.gap_ns for each in found if each.new), default=0)
+    slowest_ns = max((failover.gap_ns for failover in found if failover.new), default=0)
     if not slowest_ns:
         return None, "no shard was seen to change its leader while clients wrote to it"
     return slowest_ns / NS_PER_MS, "the longest gap between writes to a shard that changed its leader"

@@ -42,51 +42,53 @@ def spread(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Sp
     status = view.status
     nodes = tuple(
         NodeLoad(
-            each.name,
-            each.operations_per_second,
-            each.refused_per_second,
-            each.capacity,
-            each.leads,
-            each.holds,
+            node.name,
+            node.operations_per_second,
+            node.refused_per_second,
+            node.capacity,
+            node.leads,
+            node.holds,
         )
-        for each in status.nodes
+        for node in status.nodes
     )
     shards = tuple(
         ShardLoad(
-            f"shard {each.id}",
-            each.leader,
-            each.nodes,
-            each.operations_per_second,
-            each.keys,
-            each.places,
+            f"shard {shard.id}",
+            shard.leader,
+            shard.nodes,
+            shard.operations_per_second,
+            shard.keys,
+            shard.places,
         )
-        for each in status.shards
+        for shard in status.shards
     )
     moves = tuple(
         Move(
-            each.id,
-            each.kind,
-            f"shard {each.source}",
-            f"shard {each.target}",
-            each.nodes,
-            each.copied,
-            each.reason,
+            move.id,
+            move.kind,
+            f"shard {move.source}",
+            f"shard {move.target}",
+            move.nodes,
+            move.copied,
+            move.reason,
         )
-        for each in status.moves
+        for move in status.moves
     )
-    hot = tuple(HotKey(each.key, each.share) for each in status.hot_keys)
+    hot = tuple(HotKey(hot_key.key, hot_key.share) for hot_key in status.hot_keys)
     return (Spread(at_ms, system, nodes, shards, moves, hot, status.max_to_mean),)
 
 
 def spread_seen(system: str, at_ms: int, event: RunEvent) -> Spread | None:
     """Reads the load distribution from a `LoadSeen` event, which comes once a second."""
-    seen = facts_of(event, LoadPicture)
-    if seen is None:
+    snapshot = facts_of(event, LoadPicture)
+    if snapshot is None:
         return None
-    led = Counter(seen.led.values())
+    led = Counter(snapshot.led.values())
     return Spread(
         at_ms,
         system,
-        tuple(NodeLoad(name, rate, leads=led[name]) for name, rate in seen.nodes.items()),
-        tuple(ShardLoad(name, seen.led.get(name), per_second=rate) for name, rate in seen.shards.items()),
+        tuple(NodeLoad(name, rate, leads=led[name]) for name, rate in snapshot.nodes.items()),
+        tuple(
+            ShardLoad(name, snapshot.led.get(name), per_second=rate) for name, rate in snapshot.shards.items()
+        ),
     )

@@ -1,4 +1,4 @@
-"""Tells what became of a shop's orders, from the history and the books. Pure."""
+"""Reports what became of a shop's orders, from the history and the books. Pure."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -19,24 +19,26 @@ _MOST_REMARKS: Final = 2
 
 
 def account(run: SystemRun) -> ReportSection:
-    """The table of one order's way shows the order that the headline is about."""
+    """Returns the report's section. One of its tables traces the order that the headline is about."""
     shop = ShopRun(run)
     if not shop.placements:
         return ReportSection(story=(_NO_ORDERS,))
-    timed, noticed = timeline(shop), (*_blocked(shop), *_reads(shop), *_read_models(shop))
+    timed, observed = timeline(shop), (*_blocked(shop), *_reads(shop), *_read_models(shop))
     if not shop.is_audited:
-        excuse = f"{_sentence(shop.why_not_audited())} A longer settle gives the shop more time."
-        return ReportSection(story=(*noticed, excuse), timed=timed, headline=(excuse,))
-    found, periods = remarks(shop), speeds(shop)
+        explanation = f"{_sentence(shop.why_not_audited())} A longer settle gives the shop more time."
+        return ReportSection(story=(*observed, explanation), timed=timed, headline=(explanation,))
+    all_remarks, periods = remarks(shop), speeds(shop)
     known = shop.placements.keys() | shop.orders.keys() | shop.ledger.keys()
-    example = [way(shop, each.order) for each in found if each.order and each.order in known][:1]
-    shown = (tables.books(shop), tables.damage(shop), *example, speed_table(periods))
+    example = [way(shop, remark.order) for remark in all_remarks if remark.order and remark.order in known][
+        :1
+    ]
+    candidate_tables = (tables.books(shop), tables.damage(shop), *example, speed_table(periods))
     weakness = culprit(shop)
     return ReportSection(
-        story=(*noticed, *([weakness.explanation] if weakness else []), _result(shop)),
+        story=(*observed, *([weakness.explanation] if weakness else []), _result(shop)),
         timed=timed,
-        headline=tuple(dict.fromkeys(each.text for each in found))[:_MOST_REMARKS],
-        tables=tuple(table for table in shown if table.rows),
+        headline=tuple(dict.fromkeys(remark.text for remark in all_remarks))[:_MOST_REMARKS],
+        tables=tuple(table for table in candidate_tables if table.rows),
         figures=(damage.wrongly_charged(shop), damage.gone_wrong(shop), *speed_figures(periods)),
     )
 
@@ -59,21 +61,24 @@ def _result(shop: ShopRun) -> str:
 
 def _blocked(shop: ShopRun) -> Iterator[str]:
     if waited := sightings.blocked(shop):
-        longest = duration(max((each.completed or 0) - each.start for each in waited))
+        longest = duration(max((request.completed or 0) - request.start for request in waited))
         span = f"Between {seconds(waited[0].start)} and {seconds(waited[-1].start)}"
         count = counted(len(waited), "request")
         yield f"{span}, {count} needed a locked row, waited up to {longest} and failed."
 
 
 def _reads(shop: ShopRun) -> Iterator[str]:
-    """Every saga shows these a little, so each is told only if the scenario asks about it."""
+    """Yields a sentence for each read anomaly that the scenario asks about.
+
+    Every saga shows them a little.
+    """
     for check, anomaly, cost in (
         ("ownOrdersSeen", "ownOrderMissing", damage.own_order_missing),
         ("progressKnown", "progressUnknown", damage.progress_unknown),
         ("ordersIsolated", "halfDoneSeen", damage.half_done),
     ):
-        if shop.asks_about(check, anomaly) and (found := cost(shop).damage).size:
-            yield _sentence(found.clause)
+        if shop.asks_about(check, anomaly) and (cost_damage := cost(shop).damage).size:
+            yield _sentence(cost_damage.clause)
 
 
 def _read_models(shop: ShopRun) -> Iterator[str]:

@@ -21,7 +21,7 @@ def _violated(checked: int, message: str, proof: Sequence[Operation], cost: Cost
 
 
 def _held(checked: int, cost: Cost) -> CheckOutcome:
-    """A zero is only worth stating if something could have raised it."""
+    """Returns the outcome of a passed check. Its figures are included only if anything was checked."""
     return CheckOutcome(checked, figures=cost.figures if checked else ())
 
 
@@ -30,7 +30,10 @@ def _not_audited(shop: ShopRun) -> CheckOutcome:
 
 
 def _audit(rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: SystemRun) -> CheckOutcome:
-    """One customer's books prove a violation. A pass needs everybody's."""
+    """Checks the books against these rules.
+
+    One customer's books prove a violation; a pass needs everybody's.
+    """
     shop = ShopRun(run)
     broken = next((name for name in rules if shop.problems[name]), None)
     if broken is None:
@@ -40,16 +43,17 @@ def _audit(rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: System
     if broken == "moneyConserved":  # The only rule about a customer's orders together.
         others, noun = len(problems) - 1, "other customer"
     else:
-        others, noun = len({each.order for each in problems} - {None, first.order}), "other order"
+        others, noun = len({problem.order for problem in problems} - {None, first.order}), "other order"
     message = first.text + (f"; likewise {counted(others, noun)}" if others else "")
     placed = [shop.placements[first.order]] if first.order in shop.placements else []
-    audit = next(each for each in shop.audits if first in RULES[broken](each))
+    audit = next(candidate for candidate in shop.audits if first in RULES[broken](candidate))
     proof = [*placed, shop.audit_reads[audit.customer]]
     return _violated(len(shop.placements), message, proof, measure(shop))
 
 
 def _first_victim(shop: ShopRun, problems: Sequence[Problem]) -> Problem:
-    by_order = {each.order: each for each in problems if each.order is not None}
+    """Returns the problem of the order that broke first, or else the first problem."""
+    by_order = {problem.order: problem for problem in problems if problem.order is not None}
     for order in (*onsets(shop, by_order), *by_order):
         return by_order[order]
     return problems[0]
@@ -76,7 +80,9 @@ def _orders_isolated(run: SystemRun) -> CheckOutcome:
 def _progress_known(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
     cost = damage.progress_unknown(shop)
-    worst = max(sightings.uninformed_reads(shop), key=lambda found: found[2], default=None)
+    worst = max(
+        sightings.uninformed_reads(shop), key=lambda read_order_delay: read_order_delay[2], default=None
+    )
     if worst is None:
         return _held(len(shop.reads), cost) if shop.is_audited else _not_audited(shop)
     read, order, delay_ns = worst

@@ -1,7 +1,7 @@
 """What the course takes from a shop's real run. Pure."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import Final
 
@@ -33,14 +33,14 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
 
 
 def _audits(run: FinishedRun) -> list[Audit]:
-    """Every customer's books, or none: a part of them could hide the damage."""
-    books = {}
-    for each in run.operations:
-        if each.f == "read" and each.value is None and each.outcome == "ok":
-            books[each.key] = msgspec.convert(each.result, Books)
-    if any(each.key not in books for each in run.operations):
+    """Returns every customer's books, or nothing if any are missing, since a subset could hide the damage."""
+    books: dict[str | None, Books] = {}
+    for operation in run.operations:
+        if operation.f == "read" and operation.value is None and operation.outcome == "ok":
+            books[operation.key] = msgspec.convert(operation.result, Books)
+    if any(operation.key not in books for operation in run.operations):
         return []
-    return [Audit(str(customer), own) for customer, own in books.items()]
+    return [Audit(str(customer), customer_books) for customer, customer_books in books.items()]
 
 
 def _reports(run: FinishedRun) -> list[shop_facts.Report]:
@@ -53,7 +53,7 @@ def _reports(run: FinishedRun) -> list[shop_facts.Report]:
 
 
 def _model_states(run: FinishedRun) -> list[shop_facts.ModelState]:
-    """Those of the first projector: another's are no rebuilt ones."""
+    """Returns the checkpoints of the first projector. Those of a second projector are not rebuilt models."""
     first = next((member for member in run.members if has_role(member, "projector")), None)
     return [
         shop_facts.ModelState(event.incarnation, facts.position, facts.digest)
@@ -63,21 +63,12 @@ def _model_states(run: FinishedRun) -> list[shop_facts.ModelState]:
 
 
 def _moments(run: FinishedRun) -> Iterator[Moment]:
-    """The first time since the fault that a customer met each of the things that the facts count."""
+    """Yields a cue for the first time since the fault that a customer met each kind of anomaly."""
     since_ns = run.fault[0] if run.fault else 0
     placed = shop_facts.placements(run.operations)
     reads = [read for read in shop_facts.customers_reads(run.operations) if (read.completed or 0) > since_ns]
-    half_done = (
-        _reply(read, f"A customer sees her order {short(order)} reserved, and not paid.", "reserved")
-        for read in reads
-        for order in shop_facts.half_done_in(read)
-        if read.result[order] == "reserved"
-    )
-    missing = (
-        _reply(read, f"A customer has placed {order}, and her list of orders lacks it.", f"without {order}")
-        for read in reads
-        for order in map(short, shop_facts.own_orders_missing(read, placed))
-    )
+    half_done = _narrate_half_done(reads)
+    missing = _narrate_missing_orders(reads, placed)
     slow = (
         _reply(
             read, f"A customer gets her list of orders after {duration(took_ns / NS_PER_MS)}.", "her orders"
@@ -86,18 +77,38 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
         if (took_ns := (read.completed or 0) - read.start) >= _LONG_READ_NS
     )
     blocked = (
-        _reply(each, "A customer's request fails: a row that it needs is locked.", "error")
-        for each in run.operations
-        if LOCKED in (each.error or "") and each.start > since_ns
+        _reply(request, "A customer's request fails: a row that it needs is locked.", "error")
+        for request in run.operations
+        if LOCKED in (request.error or "") and request.start > since_ns
     )
-    for kind in (half_done, missing, slow, blocked):
-        yield from islice(kind, 1)
+    for cues in (half_done, missing, slow, blocked):
+        yield from islice(cues, 1)
     yield from _longest_doubt(run)
     yield from course_broker.moments(run)
 
 
+def _narrate_half_done(reads: Iterable[Operation]) -> Iterator[Moment]:
+    """Yields a cue for each order that a read showed as reserved but not paid."""
+    for read in reads:
+        for order in shop_facts.half_done_in(read):
+            if read.result[order] == "reserved":
+                text = f"A customer sees her order {short(order)} reserved, and not paid."
+                yield _reply(read, text, "reserved")
+
+
+def _narrate_missing_orders(reads: Iterable[Operation], placed: dict[str, Operation]) -> Iterator[Moment]:
+    """Yields a cue for each of a customer's own orders that a read lacked."""
+    for read in reads:
+        for order in map(short, shop_facts.own_orders_missing(read, placed)):
+            text = f"A customer has placed {order}, and her list of orders lacks it."
+            yield _reply(read, text, f"without {order}")
+
+
 def _longest_doubt(run: FinishedRun) -> Iterator[Moment]:
-    """Its first and last report. The short doubts of other orders would look like its end."""
+    """Yields cues for the start and end of the longest time that a transaction was in doubt.
+
+    Shorter ones of other orders are left out, because they would look like its end.
+    """
     began = {doubt.order: event for event, doubt in reversed(list(with_facts(run.events, Doubt)))}
     ended = {resolution.order: event for event, resolution in with_facts(run.events, Resolution)}
 

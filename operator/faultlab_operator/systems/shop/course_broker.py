@@ -18,12 +18,15 @@ _HARMS: Final = (
     ("ordersFinished", orders_finished, "never finished"),
     ("readModelsAgree", read_models_agree, "wrong in the read model"),
 )
-"""A check, its rule, and what an order that breaks it is called."""
+"""Each entry has a check, its rule, and the label for an order that breaks the rule."""
 _STATES: Final = {"kill": "down", "pause": "paused"}
 
 
 def facts(run: FinishedRun) -> dict[str, Value]:
-    """`orders_misread` is absent if the run had no read model to check."""
+    """Returns the facts about the broker.
+
+    `orders_misread` is absent if the run had no read model to check.
+    """
     jumps = [
         jump
         for event, jump in with_facts(run.events, OffsetJump)
@@ -36,41 +39,43 @@ def facts(run: FinishedRun) -> dict[str, Value]:
     received = sum(work.taken for event, work in works if has_role(event.subject or "", "projector"))
     if sent > received:
         missed = min(missed, sent - received)
-    found: dict[str, Value] = {
+    values: dict[str, Value] = {
         "orders_accepted": sum(op.f == "order" and op.outcome == "ok" for op in run.operations),
         "events_missed": missed,
     }
     if run.violated("readModelsAgree") is not None:
-        found["orders_misread"] = round(run.figure("ordersMisread") or 0)
-    return found
+        values["orders_misread"] = round(run.figure("ordersMisread") or 0)
+    return values
 
 
 def moments(run: FinishedRun) -> Iterator[Moment]:
-    """The outcome, which only the final read shows."""
-    found = facts(run)
+    """Yields the cues for the outcome, which only the final read shows."""
+    values = facts(run)
     end_ns = max(operation.completed or operation.start for operation in run.operations)
-    accepted = counted(int(found["orders_accepted"]), "accepted order")
+    accepted = counted(int(values["orders_accepted"]), "accepted order")
     if run.violated("ordersFinished") is not None:
         unfinished = round(run.figure("ordersUnfinished") or 0)
         yield Moment(
             end_ns, f"In the end, of {accepted}, the shop has left {unfinished or 'none'} unfinished."
         )
-    if (misread := found.get("orders_misread")) is not None:
+    if (misread := values.get("orders_misread")) is not None:
         yield Moment(end_ns, f"In the end, of {accepted}, the read model has {misread or 'none'} wrong.")
 
 
 def caption(run: FinishedRun, member: str, at_ns: int) -> str:
-    """How many messages a service has taken from the broker."""
-    own = [(event, work) for event, work in with_facts(run.events, Work) if event.subject == member]
-    if not own:
+    """Returns how many messages a service has taken from the broker by this time, as text."""
+    member_works = [(event, work) for event, work in with_facts(run.events, Work) if event.subject == member]
+    if not member_works:
         return ""
-    return f"{sum(work.taken for event, work in own if (event.time_ns or 0) <= at_ns):,} received"
+    return f"{sum(work.taken for event, work in member_works if (event.time_ns or 0) <= at_ns):,} received"
 
 
 def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
-    """For each reader, how many messages were sent to its queue or log, and how many it has received."""
+    """Yields a table of how many messages were sent to each reader, and how many it has received."""
     works = list(with_facts(run.events, Work))
-    roles = dict.fromkeys(role for _, work in works for role in work.published)
+    roles: set[str] = set()
+    for _, report in works:
+        roles.update(report.published)
     past = [(event.subject or "", work) for event, work in works if (event.time_ns or 0) <= at_ns]
     jumps = [
         (event.subject or "", jump)
@@ -80,9 +85,9 @@ def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
     rows = []
     for role in sorted(roles):
         sent = sum(work.published.get(role, 0) for _, work in past)
-        own = [work for member, work in past if has_role(member, role)]
-        received = sum(work.taken for work in own)
-        offsets = [work.offset for work in own if work.offset is not None]
+        role_works = [work for member, work in past if has_role(member, role)]
+        received = sum(work.taken for work in role_works)
+        offsets = [work.offset for work in role_works if work.offset is not None]
         jumped = [
             f"jumped from {jump.wanted} to {jump.got}" for member, jump in jumps if has_role(member, role)
         ]
@@ -103,15 +108,22 @@ def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
 
 
 def orders(run: FinishedRun, audits: Sequence[Audit], at_ns: int) -> Timeline:
-    """The accepted orders beside the faults and, in the end, those of them that came to harm."""
-    accepted = [each for each in run.operations if each.f == "order" and each.outcome == "ok"]
-    past = [each for each in accepted if ended_ns(each) <= at_ns]
+    """Returns a timeline of the accepted orders and the faults.
+
+    At the end it adds the orders that went wrong.
+    """
+    accepted = [
+        operation for operation in run.operations if operation.f == "order" and operation.outcome == "ok"
+    ]
+    past = [order for order in accepted if ended_ns(order) <= at_ns]
     lanes = [Lane(name="accepted", text=counted(len(past), "order"), spans=spans_of(past), tone="main")]
     lanes += _fault_lanes(run, at_ns)
     for check, rule, name in _HARMS:
         if audits and at_ns >= end_of(run) and run.violated(check) is not None:
-            harmed = {problem.order for audit in audits for problem in rule(audit)}
-            spans = spans_of(each for each in accepted if each.value["order"] in harmed)
+            harmed: set[str | None] = set()
+            for audit in audits:
+                harmed.update(problem.order for problem in rule(audit))
+            spans = spans_of(order for order in accepted if order.value["order"] in harmed)
             text = counted(len(harmed), "order")
             lanes.append(Lane(name=name, text=text, spans=spans, tone="bad" if harmed else "good"))
     return timeline("When the orders were placed", run, at_ns, lanes)
@@ -121,17 +133,23 @@ def _fault_lanes(run: FinishedRun, at_ns: int) -> Iterator[Lane]:
     spans: dict[str, list[Span]] = {}
     for fault in run.faults:
         record = fault.record
-        who = list(record.cut_off or record.pods or record.onsets)
+        targets = list(record.cut_off or record.pods or record.onsets)
         state = "cut off" if record.cut_off else _STATES.get(record.action or "")
-        if who and state and fault.start_ns <= at_ns:
-            name = f"{names(who)} {'is' if len(who) == 1 else 'are'} {state}"
+        if targets and state and fault.start_ns <= at_ns:
+            name = f"{names(targets)} {'is' if len(targets) == 1 else 'are'} {state}"
             spans.setdefault(name, []).append(span(fault.start_ns, min(fault.end_ns, at_ns)))
-    return (Lane(name=name, spans=tuple(own), tone="warn") for name, own in spans.items())
+    return (Lane(name=name, spans=tuple(lane_spans), tone="warn") for name, lane_spans in spans.items())
 
 
 def hidden(run: FinishedRun) -> list[str]:
-    """The databases, unless a fault hits them."""
-    hit = {pod for fault in run.faults if not fault.record.cut_edges for pod in fault.record.pods or ()}
-    hit |= {member for fault in run.faults for member in fault.record.cut_off}
-    spared = [member for member in run.members if member not in hit]
-    return [member for member in spared if any(has_role(member, f"{each}-db") for each in SERVICES)]
+    """Returns the databases that no fault hits, which the diagram leaves out."""
+    targets: set[str] = set()
+    for fault in run.faults:
+        if not fault.record.cut_edges:
+            targets.update(fault.record.pods or ())
+        targets.update(fault.record.cut_off)
+    return [member for member in run.members if member not in targets and _is_database(member)]
+
+
+def _is_database(member: str) -> bool:
+    return any(has_role(member, f"{service}-db") for service in SERVICES)

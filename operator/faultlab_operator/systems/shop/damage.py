@@ -20,6 +20,8 @@ from faultlab_operator.systems.shop.onsets import onsets
 
 
 class Cost(NamedTuple):
+    """The size of one anomaly, as a damage and as figures."""
+
     damage: Damage
     """Meaningful only if the check is violated."""
     figures: tuple[Figure, ...]
@@ -34,9 +36,9 @@ def _harm(name: str, label: str, value: float, unit: Unit = "count") -> Figure:
 
 
 def _of_orders(shop: ShopRun, orders: Iterable[str], clause: str, *figures: Figure) -> Cost:
-    """The damage to these orders, whose size is the first figure."""
-    when = tuple(onsets(shop, orders).values())
-    return Cost(Damage(figures[0].value, figures[0].unit, clause, when), figures)
+    """Returns a cost whose size is the first figure, dated by the times when these orders broke."""
+    onsets_ns = tuple(onsets(shop, orders).values())
+    return Cost(Damage(figures[0].value, figures[0].unit, clause, onsets_ns), figures)
 
 
 def _of_moments(times_ns: Iterable[int], clause: str, *figures: Figure) -> Cost:
@@ -44,12 +46,12 @@ def _of_moments(times_ns: Iterable[int], clause: str, *figures: Figure) -> Cost:
 
 
 def wrongly_charged(shop: ShopRun) -> Figure:
-    amount = sum(each.overcharged for each in balances(shop))
+    amount = sum(balance.overcharged for balance in balances(shop))
     return _harm("dollarsWronglyCharged", "Wrongly charged", amount, "dollars")
 
 
 def _given_away(shop: ShopRun) -> Figure:
-    amount = sum(each.given_away for each in balances(shop))
+    amount = sum(balance.given_away for balance in balances(shop))
     return _harm("dollarsGivenAway", "Given away by the shop", amount, "dollars")
 
 
@@ -58,12 +60,12 @@ def gone_wrong(shop: ShopRun) -> Figure:
 
 
 def money(shop: ShopRun) -> Cost:
-    over = [each for each in balances(shop) if each.overcharged]
-    under = [each for each in balances(shop) if each.undercharged]
+    over = [balance for balance in balances(shop) if balance.overcharged]
+    under = [balance for balance in balances(shop) if balance.undercharged]
     charged, given = wrongly_charged(shop), _given_away(shop)
-    orders, clauses = {each.order for each in (*over, *under)}, []
+    orders, clauses = {balance.order for balance in (*over, *under)}, []
     if over:
-        customers = len({each.customer for each in over})
+        customers = len({balance.customer for balance in over})
         clauses.append(f"{_were(customers, 'customer')} wrongly charged {dollars(charged.value)}")
     if under:
         clauses.append(f"the shop gave away {dollars(given.value)} in goods and refunds")
@@ -76,25 +78,27 @@ def money(shop: ShopRun) -> Cost:
 
 
 def stock(shop: ShopRun) -> Cost:
-    wrong = [each for each in balances(shop) if each.miscounted_units]
-    totals = max((abs(each.books.units_taken - each.books.units_shipped) for each in shop.audits), default=0)
-    units = sum(each.miscounted_units for each in wrong) or totals
+    wrong = [balance for balance in balances(shop) if balance.miscounted_units]
+    totals = max(
+        (abs(audit.books.units_taken - audit.books.units_shipped) for audit in shop.audits), default=0
+    )
+    units = sum(balance.miscounted_units for balance in wrong) or totals
     clause = f"inventory is wrong about {counted(units, 'unit')} of stock"
     figure = _harm("unitsMiscounted", "Units of stock miscounted", units)
-    return _of_orders(shop, (each.order for each in wrong), clause, figure)
+    return _of_orders(shop, (balance.order for balance in wrong), clause, figure)
 
 
 def paid_or_shipped(shop: ShopRun) -> Cost:
-    unshipped = [each for each in balances(shop) if each.charges > 0 >= each.parcels]
-    unpaid = [each for each in balances(shop) if each.parcels > 0 >= each.charges]
+    unshipped = [balance for balance in balances(shop) if balance.charges > 0 >= balance.parcels]
+    unpaid = [balance for balance in balances(shop) if balance.parcels > 0 >= balance.charges]
     clauses = []
     if unshipped:
-        amount = dollars(sum(each.overcharged for each in unshipped))
+        amount = dollars(sum(balance.overcharged for balance in unshipped))
         clauses.append(f"{_were(len(unshipped), 'order')} paid ({amount}) and not shipped")
     if unpaid:
-        amount = dollars(sum(each.undercharged for each in unpaid))
+        amount = dollars(sum(balance.undercharged for balance in unpaid))
         clauses.append(f"{_were(len(unpaid), 'order')} shipped and not paid ({amount})")
-    orders = [each.order for each in (*unshipped, *unpaid)]
+    orders = [balance.order for balance in (*unshipped, *unpaid)]
     figure = _harm("ordersOnlyPaidOrShipped", "Orders only paid or only shipped", len(orders))
     return _of_orders(shop, orders, " and ".join(clauses), figure, wrongly_charged(shop))
 
@@ -102,8 +106,8 @@ def paid_or_shipped(shop: ShopRun) -> Cost:
 def unfinished(shop: ShopRun) -> Cost:
     orders = shop.orders_that_break("ordersFinished")
     # Otherwise some have ended, but with effects that do not fit their end.
-    how = "unfinished" if all(shop.state_of(order) not in FINAL for order in orders) else "half done"
-    clause = f"{len(orders):,} of {counted(len(shop.placements), 'order')} stayed {how}"
+    state = "unfinished" if all(shop.state_of(order) not in FINAL for order in orders) else "half done"
+    clause = f"{len(orders):,} of {counted(len(shop.placements), 'order')} stayed {state}"
     return _of_orders(shop, orders, clause, _harm("ordersUnfinished", "Orders left unfinished", len(orders)))
 
 
@@ -149,7 +153,7 @@ OF_BOOKS: Final[dict[str, Callable[[ShopRun], Cost]]] = {
 
 
 def books(shop: ShopRun) -> Cost:
-    """The number of orders that went wrong, and the most specific thing that happened to them."""
+    """Returns the number of orders that went wrong, with the most specific thing that happened to them."""
     orders, figures = shop.orders_that_break(*BOOKS), (gone_wrong(shop), wrongly_charged(shop))
     clause = f"{len(orders):,} of {counted(len(shop.placements), 'order')} went wrong"
     if name := next((name for name in BOOKS if shop.problems[name]), None):
@@ -163,7 +167,7 @@ def books(shop: ShopRun) -> Cost:
 
 
 def _first_times(seen: Iterable[tuple[Operation, str]]) -> list[int]:
-    """When each order was first seen."""
+    """Returns the start of the first read of each order."""
     first: dict[str, int] = {}
     for read, order in seen:
         first.setdefault(order, read.start)
@@ -177,9 +181,9 @@ def half_done(shop: ShopRun) -> Cost:
 
 
 def progress_unknown(shop: ShopRun) -> Cost:
-    found = list(sightings.uninformed_reads(shop))
-    times = _first_times((read, order) for read, order, _ in found)
-    longest = duration(max((delay_ns for _, _, delay_ns in found), default=0))
+    lagging_reads = list(sightings.uninformed_reads(shop))
+    times = _first_times((read, order) for read, order, _ in lagging_reads)
+    longest = duration(max((delay_ns for _, _, delay_ns in lagging_reads), default=0))
     clause = f"{counted(len(times), 'order')} still showed as pending up to {longest} after the first step"
     return _of_moments(
         times, clause, _harm("ordersProgressUnknown", "Orders with hidden progress", len(times))
@@ -188,11 +192,11 @@ def progress_unknown(shop: ShopRun) -> Cost:
 
 def blocked(shop: ShopRun) -> Cost:
     waited, doubts = sightings.blocked(shop), sightings.lasting_doubts(shop)
-    # A request's trouble began when the holder of its lock got stuck, whatever other fault came later.
-    times = [
-        next((doubt.began_ns for doubt in doubts if doubt.is_open_at(each.start)), each.start)
-        for each in waited
-    ]
+    # A blocked request is dated by when the holder of its lock got stuck, whatever other fault came later.
+    times: list[int] = []
+    for request in waited:
+        open_since = (doubt.began_ns for doubt in doubts if doubt.is_open_at(request.start))
+        times.append(next(open_since, request.start))
     return _of_moments(
         times,
         f"{_were(len(waited), 'request')} blocked by a locked row and failed",
@@ -202,11 +206,11 @@ def blocked(shop: ShopRun) -> Cost:
 
 
 def _covered_ns(operations: Sequence[Operation]) -> int:
-    """The time in which at least one of the operations, which are ordered by start, was under way."""
+    """Returns the time in which at least one of the operations, which are ordered by start, was under way."""
     total_ns = until_ns = 0
-    for each in operations:
-        end_ns = each.completed or each.start
-        total_ns += max(end_ns - max(each.start, until_ns), 0)
+    for operation in operations:
+        end_ns = operation.completed or operation.start
+        total_ns += max(end_ns - max(operation.start, until_ns), 0)
         until_ns = max(until_ns, end_ns)
     return total_ns
 
@@ -229,8 +233,10 @@ def wrong_read_model(shop: ShopRun) -> Cost:
 
 
 def repeated_mails(shop: ShopRun) -> Cost:
-    """A mail has no time, so no fault can be blamed."""
-    counts = Counter(count for audit in shop.audits for count in audit.books.mails.values() if count > 1)
+    """Returns the confirmations that were mailed again. A mail has no time, so no fault can be blamed."""
+    counts: Counter[int] = Counter()
+    for audit in shop.audits:
+        counts.update(count for count in audit.books.mails.values() if count > 1)
     often = "twice" if counts.keys() == {2} else "more than once"
     clause = f"{_were(counts.total(), 'confirmation')} mailed {often}"
     return _of_moments((), clause, _harm("mailsRepeated", "Confirmations mailed again", counts.total()))

@@ -1,4 +1,4 @@
-"""How the lab's page draws a shop; the picture is `web/src/systems/shop.ts`."""
+"""How the web UI draws a shop. The diagram is in `web/src/systems/shop.ts`."""
 
 from typing import Final
 

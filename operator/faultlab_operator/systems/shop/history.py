@@ -30,7 +30,10 @@ class Report(NamedTuple, Generic[FactsT]):
 
 
 class ShopRun:
-    """All times are nanoseconds on the history's clock."""
+    """A shop's run, sorted into orders, reads and audits.
+
+    All times are nanoseconds on the history's clock.
+    """
 
     def __init__(self, run: SystemRun) -> None:
         self.run = run
@@ -38,22 +41,22 @@ class ShopRun:
         """The operation that placed each order, or tried to."""
         self.cancellations: list[Operation] = []
         self.reads: list[Operation] = []
-        """Those that were answered."""
+        """The customers' reads that were answered."""
         self.audit_reads: dict[str, Operation] = {}
-        """By customer."""
+        """The read that returned each customer's books."""
         self.failed_audits: list[Operation] = []
-        for each in run.operations:
-            if each.f == "order":
-                self.placements[each.value["order"]] = each
-            elif each.f == "cancel":
-                self.cancellations.append(each)
-            elif each.outcome == "ok" and isinstance(each.result, dict):
-                if each.value is None:
-                    self.audit_reads[str(each.key)] = each
+        for operation in run.operations:
+            if operation.f == "order":
+                self.placements[operation.value["order"]] = operation
+            elif operation.f == "cancel":
+                self.cancellations.append(operation)
+            elif operation.outcome == "ok" and isinstance(operation.result, dict):
+                if operation.value is None:
+                    self.audit_reads[str(operation.key)] = operation
                 else:
-                    self.reads.append(each)
-            elif each.value is None:
-                self.failed_audits.append(each)
+                    self.reads.append(operation)
+            elif operation.value is None:
+                self.failed_audits.append(operation)
 
     @cached_property
     def settings(self) -> Settings:
@@ -61,11 +64,11 @@ class ShopRun:
 
     @cached_property
     def audits(self) -> list[Audit]:
-        told: dict[str | None, list[Told]] = defaultdict(list)
-        for customer, each in self._answers():
-            told[customer].append(each)
+        replies: dict[str | None, list[Told]] = defaultdict(list)
+        for customer, reply in self._answers():
+            replies[customer].append(reply)
         return [
-            Audit(customer, msgspec.convert(read.result, Books), told[customer])
+            Audit(customer, msgspec.convert(read.result, Books), replies[customer])
             for customer, read in self.audit_reads.items()
         ]
 
@@ -73,12 +76,12 @@ class ShopRun:
     def is_audited(self) -> bool:
         """Whether there are books for every customer who ordered."""
         return bool(self.placements) and all(
-            each.key in self.audit_reads for each in self.placements.values()
+            placement.key in self.audit_reads for placement in self.placements.values()
         )
 
     def why_not_audited(self) -> str:
-        """A clause with the shop's last answer to an audit, in its own words."""
-        errors = [each.error for each in self.failed_audits if each.error]
+        """Returns a clause that says why the books were not audited, with the shop's last error."""
+        errors = [audit.error for audit in self.failed_audits if audit.error]
         reason = (
             f'the last attempt ended with "{errors[-1]}"' if errors else "the load ended without an audit"
         )
@@ -86,26 +89,38 @@ class ShopRun:
 
     @cached_property
     def orders(self) -> dict[str, OrderRow]:
-        return {row.id: row for audit in self.audits for row in audit.books.orders}
+        rows: dict[str, OrderRow] = {}
+        for audit in self.audits:
+            rows |= {row.id: row for row in audit.books.orders}
+        return rows
 
     @cached_property
     def ledger(self) -> dict[str, list[Entry]]:
         """Each order's effects, in the order of time."""
+        all_entries: list[Entry] = []
+        for audit in self.audits:
+            all_entries += audit.books.ledger
         entries: dict[str, list[Entry]] = {}
-        for entry in sorted((e for audit in self.audits for e in audit.books.ledger), key=lambda e: e.at_us):
+        for entry in sorted(all_entries, key=lambda ledger_entry: ledger_entry.at_us):
             entries.setdefault(entry.order, []).append(entry)
         return entries
 
     @cached_property
     def problems(self) -> dict[str, list[Problem]]:
         """What is wrong with all customers' books, by the name of the check."""
-        return {
-            name: [problem for audit in self.audits for problem in rule(audit)]
-            for name, rule in RULES.items()
-        }
+        by_check: dict[str, list[Problem]] = {}
+        for name, rule in RULES.items():
+            by_check[name] = []
+            for audit in self.audits:
+                by_check[name] += rule(audit)
+        return by_check
 
     def orders_that_break(self, *checks: str) -> set[str]:
-        return {problem.order for name in checks for problem in self.problems[name] if problem.order}
+        """Returns the orders that violate any of these checks."""
+        orders: set[str] = set()
+        for name in checks:
+            orders.update(problem.order for problem in self.problems[name] if problem.order)
+        return orders
 
     @property
     def books_balance(self) -> bool:
@@ -113,53 +128,57 @@ class ShopRun:
         return not any(self.problems[name] for name in BOOKS)
 
     def cancellations_of(self, order: str) -> list[Operation]:
-        return [each for each in self.cancellations if each.value["order"] == order]
+        return [cancellation for cancellation in self.cancellations if cancellation.value["order"] == order]
 
     def faults_on(self, role: str) -> list[tuple[int, int]]:
-        """The windows of the faults that cut off, paused or killed a member of this role."""
-        return [
-            window
-            for window, members in zip(self.run.faults, self.run.targets, strict=False)
-            if any(has_role(member, role) for member in members)
-        ]
+        """Returns the windows of the faults that cut off, paused or killed a member of this role."""
+        windows: list[tuple[int, int]] = []
+        for window, members in zip(self.run.faults, self.run.targets, strict=False):
+            if any(has_role(member, role) for member in members):
+                windows.append(window)
+        return windows
 
     def state_of(self, order: str) -> str | None:
-        """An order's state in the books; None if they do not have it."""
+        """Returns an order's state in the books; None if they do not have the order."""
         return self.orders[order].state if order in self.orders else None
 
     def asks_about(self, check: str, anomaly: str) -> bool:
-        """Whether the scenario expects this check or its anomaly."""
-        return any(each.get("check") == check or each.get("anomaly") == anomaly for each in self.run.expect)
+        """Returns whether the scenario expects this check or its anomaly."""
+        return any(
+            expectation.get("check") == check or expectation.get("anomaly") == anomaly
+            for expectation in self.run.expect
+        )
 
     def time_of(self, wall_us: int) -> int:
-        """Converts a time in the books."""
+        """Converts a time in the books, in microseconds since the epoch, to the history's clock."""
         return wall_us * 1000 - self._epoch_ns
 
     def reports(self, event_type: str, kind: type[FactsT]) -> list[Report[FactsT]]:
-        """The members' events of a type, with their facts, in the order of time."""
-        found = [
+        """Returns the members' events of one type, with their facts, in order of time."""
+        matching = [
             Report(event.time_ns, str(event.subject), event.incarnation, facts)
             for event, facts in with_facts(self.run.events, kind)
             if event.type == event_type and event.time_ns is not None
         ]
-        return sorted(found, key=lambda report: report.time_ns)
+        return sorted(matching, key=lambda report: report.time_ns)
 
     @cached_property
     def _epoch_ns(self) -> int:
-        dated = (each for each in self.run.events if each.time_ns is not None)
-        return next((wall_ns(each.wall_time) - (each.time_ns or 0) for each in dated), 0)
+        dated = (event for event in self.run.events if event.time_ns is not None)
+        return next((wall_ns(event.wall_time) - (event.time_ns or 0) for event in dated), 0)
 
     def _answers(self) -> Iterator[tuple[str | None, Told]]:
-        for order, each in self.placements.items():
-            if each.outcome != "info":
-                yield each.key, Told(order, each.result if each.outcome == "ok" else "refused")
-        for each in self.cancellations:
-            if each.outcome == "ok" and each.result != "declined":
-                yield each.key, Told(each.value["order"], each.result)
-        for each in self.reads:
-            yield from ((each.key, Told(*state)) for state in each.result.items())
+        """Yields (customer, reply) for everything that the shop told a customer about an order."""
+        for order, placement in self.placements.items():
+            if placement.outcome != "info":
+                yield placement.key, Told(order, placement.result if placement.outcome == "ok" else "refused")
+        for cancellation in self.cancellations:
+            if cancellation.outcome == "ok" and cancellation.result != "declined":
+                yield cancellation.key, Told(cancellation.value["order"], cancellation.result)
+        for read in self.reads:
+            yield from ((read.key, Told(*state)) for state in read.result.items())
 
 
 def has_role(member: str, role: str) -> bool:
-    """Members are named `SYSTEM-ROLE-NUMBER`."""
+    """Returns whether the member has this role, going by its name: `SYSTEM-ROLE-NUMBER`."""
     return member.rpartition("-")[0].endswith(f"-{role}")

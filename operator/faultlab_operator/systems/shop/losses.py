@@ -38,17 +38,17 @@ class Balance(NamedTuple):
 
     @property
     def miscounted_units(self) -> int:
-        """By how much inventory is wrong about the shelves, in either direction."""
+        """The number of units by which inventory is wrong about the shelves, in either direction."""
         return abs(self.reservations - self.parcels) * self.units
 
 
 def balances(shop: ShopRun) -> list[Balance]:
-    """One for each order that has had an effect."""
-    return [
-        _balance(audit, order, units)
-        for audit in shop.audits
-        for order, units in {entry.order: entry.units for entry in audit.books.ledger}.items()
-    ]
+    """Returns the balance of each order that has had an effect."""
+    results: list[Balance] = []
+    for audit in shop.audits:
+        units_by_order = {entry.order: entry.units for entry in audit.books.ledger}
+        results += [_balance(audit, order, units) for order, units in units_by_order.items()]
+    return results
 
 
 def _balance(audit: Audit, order: str, units: int) -> Balance:

@@ -1,7 +1,7 @@
-"""Finds the moment at which an order's way broke, by which a fault is blamed for it. Pure.
+"""Finds the time at which an order broke, by which a fault is blamed for it. Pure.
 
-The books do not record a step that never came. They do show where an order stood still, so its way broke at
-the last sign of progress before that.
+The books do not record a step that never came. They do show where an order stood still, so it broke at the
+last sign of progress before that.
 """
 
 from collections.abc import Iterable
@@ -15,19 +15,19 @@ from faultlab_operator.systems.shop.weaknesses import BROKER, culprit
 _STANDSTILL_NS: Final = NS_PER_S
 """A step takes milliseconds, so a longer wait for the next one is a standstill."""
 _IN_FLIGHT_NS: Final = 2 * NS_PER_S
-"""For this long after its last sign of progress, an order can still have been under way."""
+"""An order can still have been under way for this long after its last sign of progress."""
 
 
 def onsets(shop: ShopRun, orders: Iterable[str]) -> dict[str, int]:
-    """When each of these orders broke, the earliest first. Orders of an earlier load are left out."""
+    """Returns when each of these orders broke, the earliest first. Orders of an earlier load are left out."""
     crashes = [start for start, _ in shop.faults_on("broker")] if culprit(shop) is BROKER else []
-    found = {}
+    onset_by_order: dict[str, int] = {}
     for order in orders:
         if order in shop.placements:
             onset_ns = _broke_at(shop, order)
             # While its message waited in the log, the order was only late. It broke when that was lost.
-            found[order] = next((start for start in crashes if start >= onset_ns), onset_ns)
-    return dict(sorted(found.items(), key=lambda pair: (pair[1], pair[0])))
+            onset_by_order[order] = next((start for start in crashes if start >= onset_ns), onset_ns)
+    return dict(sorted(onset_by_order.items(), key=lambda pair: (pair[1], pair[0])))
 
 
 def _broke_at(shop: ShopRun, order: str) -> int:
@@ -40,24 +40,30 @@ def _broke_at(shop: ShopRun, order: str) -> int:
 
 
 def _last_progress(shop: ShopRun, order: str) -> tuple[int, int]:
-    """When the customer's request that went wrong began, and when it last made normal progress."""
+    """Returns when the customer's request that went wrong began, and when it last made normal progress."""
     entries = shop.ledger.get(order, [])
     requests = [shop.placements[order].start]
     if shop.state_of(order) in ("cancelling", "cancelled"):
-        requests += [each.start for each in shop.cancellations_of(order) if each.outcome != "fail"]
+        requests += [
+            cancellation.start
+            for cancellation in shop.cancellations_of(order)
+            if cancellation.outcome != "fail"
+        ]
 
     # A step comes twice if its worker or its sender dies right after the first time.
     first_ns: dict[str, int] = {}
     for entry in entries:
         if entry.effect in first_ns:
             stopped_ns = first_ns[entry.effect]
-            return max((each for each in requests if each <= stopped_ns), default=requests[0]), stopped_ns
+            return max(
+                (start_ns for start_ns in requests if start_ns <= stopped_ns), default=requests[0]
+            ), stopped_ns
         first_ns[entry.effect] = shop.time_of(entry.at_us)
 
     began_ns, signs = requests[-1], list(first_ns.values())
     if (row := shop.orders.get(order)) is not None:
         signs += [shop.time_of(row.placed_us), shop.time_of(row.changed_us)]
-    signs = [began_ns, *sorted(each for each in signs if each >= began_ns)]
+    signs = [began_ns, *sorted(sign_ns for sign_ns in signs if sign_ns >= began_ns)]
     for earlier, later in pairwise(signs):
         if later - earlier > _STANDSTILL_NS:
             return began_ns, earlier

@@ -14,7 +14,7 @@ from faultlab_operator.systems.shop.resource import Consumers, OrderProcessingSp
 
 ROLES: Final = (*SERVICES, "coordinator", "projector", "broker", *(f"{service}-db" for service in SERVICES))
 _IMAGE_UID: Final = 999
-"""The own user of both default images. In other PostgreSQL images `postgres.sh` gives it a name."""
+"""The uid of both default images. In other PostgreSQL images, `postgres.sh` gives it a name."""
 
 _RABBITMQ_FILES: Final = {
     "rabbitmq.conf": f"""\
@@ -63,7 +63,7 @@ def settings_of(spec: OrderProcessingSpec) -> Settings:
 
 
 def plan(spec: OrderProcessingSpec) -> Plan:
-    """Returns the layout."""
+    """Returns the shop's layout: the services, their databases, and what the spec needs besides."""
     settings = settings_of(spec)
     roles: dict[str, int | Role] = {service: getattr(spec.workers, service, 1) for service in SERVICES}
     if settings.has_coordinator:

@@ -1,6 +1,6 @@
-"""The sentences that show a run's lesson where its damage does not: how it came about, or was averted. Pure.
+"""The remarks in a shop's summary, which say how the damage came about or was averted. Pure.
 
-They neither state the damage nor name the fault, which the lesson does before them.
+They neither state the damage nor name the fault, which the summary does before them.
 """
 
 from collections.abc import Iterator
@@ -20,18 +20,18 @@ from faultlab_operator.systems.shop.weaknesses import culprit
 class Remark(NamedTuple):
     text: str
     order: str | None = None
-    """The order that shows it best."""
+    """The order that illustrates the remark best."""
 
 
 def remarks(shop: ShopRun) -> list[Remark]:
-    """The most telling first: what broke, what the scenario asks about, what the members had to do.
+    """Returns the remarks in order of importance: what broke, what is expected, what the members had to do.
 
-    Where nothing of that kind happened, the lesson lies in what the fault cost in time.
+    If nothing of that kind happened, the remarks are about what the fault cost in time.
     """
     if not shop.books_balance:
         return list(_damage(shop))
-    found = [*_doubts(shop), *_isolation(shop), *_read_models(shop), *_recoveries(shop)]
-    return found or [*_latencies(shop), *_compensations(shop)]
+    notable = [*_doubts(shop), *_isolation(shop), *_read_models(shop), *_recoveries(shop)]
+    return notable or [*_latencies(shop), *_compensations(shop)]
 
 
 def _damage(shop: ShopRun) -> Iterator[Remark]:
@@ -45,7 +45,7 @@ def _damage(shop: ShopRun) -> Iterator[Remark]:
 
 
 def _fate(shop: ShopRun, order: str) -> str:
-    """`o0-31 was reserved, charged, shipped and shipped again, and is confirmed.`"""
+    """Describes what became of an order: `Order o0-31 was reserved and charged, and is still pending.`"""
     effects = [entry.effect for entry in shop.ledger.get(order, ())]
     steps = [
         f"{effect} again" if effect in effects[:index] else effect for index, effect in enumerate(effects)
@@ -86,31 +86,38 @@ def _doubts(shop: ShopRun) -> Iterator[Remark]:
 
 
 def _other_failures(shop: ShopRun) -> Iterator[Remark]:
-    """The chart shows all failures alike, and blocking may be the smaller part of them."""
-    failed = [each for each in (*shop.placements.values(), *shop.cancellations) if each.outcome != "ok"]
-    blocked = {each.index for each in sightings.blocked(shop)}
-    others = [each for each in failed if each.index not in blocked]
+    """Yields a remark if most failures were not caused by locks, since the chart shows all failures alike."""
+    failed = [
+        request for request in (*shop.placements.values(), *shop.cancellations) if request.outcome != "ok"
+    ]
+    blocked = {request.index for request in sightings.blocked(shop)}
+    others = [request for request in failed if request.index not in blocked]
     if not blocked or len(others) <= len(blocked):
         return
     text = (
         f"The other {len(others):,} of the {len(failed):,} failed orders and cancellations had other causes"
     )
-    outages = [start for service in SERVICES for start, _ in shop.faults_on(f"{service}-db")]
-    if outages and 2 * sum((each.completed or each.start) >= min(outages) for each in others) > len(others):
+    outages: list[int] = []
+    for service in SERVICES:
+        outages += [start for start, _ in shop.faults_on(f"{service}-db")]
+    ends_ns = [request.completed or request.start for request in others]
+    if outages and 2 * sum(end_ns >= min(outages) for end_ns in ends_ns) > len(others):
         text += "; most came after a database had gone down, and every order needs all four"
     yield Remark(f"{text}.")
 
 
 def _isolation(shop: ShopRun) -> Iterator[Remark]:
-    """Every saga shows these a little, so each is told only if the scenario asks about it."""
+    """Yields remarks on the read anomalies that the scenario asks about. Every saga shows them a little."""
     if shop.asks_about("ordersIsolated", "halfDoneSeen"):
-        seen = dict.fromkeys(order for _, order in sightings.half_done_reads(shop))
-        if undone := [order for order in seen if shop.state_of(order) == "rejected"]:
+        half_done_orders = dict.fromkeys(order for _, order in sightings.half_done_reads(shop))
+        if undone := [order for order in half_done_orders if shop.state_of(order) == "rejected"]:
             text = f"No lock hides the time between two steps: {len(undone):,} of the orders seen half done"
             yield Remark(f"{text} failed later and had to be compensated.", undone[0])
-        if seen:
+        if half_done_orders:
             yield from _compensations(shop)
-    worst = max(sightings.uninformed_reads(shop), key=lambda found: found[2], default=None)
+    worst = max(
+        sightings.uninformed_reads(shop), key=lambda read_order_delay: read_order_delay[2], default=None
+    )
     if worst and shop.asks_about("progressKnown", "progressUnknown") and not shop.settings.has_coordinator:
         text = "In a choreography nobody keeps an order's state: only the services' databases together could"
         yield Remark(f"{text} tell where {short(worst[1])} was.", worst[1])
@@ -127,7 +134,7 @@ def _read_models(shop: ShopRun) -> Iterator[Remark]:
     if fixed := [new for _, new in timeline.changed_projections(shop) if new.facts.projection == "correct"]:
         cancelled = next((order for order in shop.orders if shop.state_of(order) == "cancelled"), None)
         text = (
-            f"{names(sorted({each.member for each in fixed}))} had a bug that ignored cancellations. "
+            f"{names(sorted({report.member for report in fixed}))} had a bug that ignored cancellations. "
             "After the fix, each new projector read the whole log again from its start."
         )
         yield Remark(text, cancelled)
@@ -137,18 +144,20 @@ def _read_models(shop: ShopRun) -> Iterator[Remark]:
         yield Remark(f"{text} predecessor at {counted(len(pairs), 'earlier position')}.")
     if not wrong:
         missing = next(sightings.forgetful_reads(shop), None)
-        asked = missing is not None and shop.asks_about("ownOrdersSeen", "ownOrderMissing")
-        order = missing[1].value["order"] if missing and asked else None
-        yield Remark(f"{'The read model was only behind. ' if asked else ''}{models_right(shop)}", order)
+        is_relevant = missing is not None and shop.asks_about("ownOrdersSeen", "ownOrderMissing")
+        order = missing[1].value["order"] if missing and is_relevant else None
+        yield Remark(
+            f"{'The read model was only behind. ' if is_relevant else ''}{models_right(shop)}", order
+        )
 
 
 def models_right(shop: ShopRun) -> str:
-    which = "each projector's" if len(shop.audits[0].books.read_models) > 1 else "the projector's"
-    return f"In the end {which} read model was right about all {len(shop.orders):,} orders."
+    owner = "each projector's" if len(shop.audits[0].books.read_models) > 1 else "the projector's"
+    return f"In the end {owner} read model was right about all {len(shop.orders):,} orders."
 
 
 def _queue_forgets(shop: ShopRun, order: str | None) -> Iterator[Remark]:
-    starts = [each.subject or "" for each in shop.run.events if each.type == "Started"]
+    starts = [event.subject or "" for event in shop.run.events if event.type == "Started"]
     projectors = [member for member in starts if has_role(member, "projector")]
     consequences = []
     if len(set(projectors)) > 1:
@@ -171,8 +180,10 @@ def _recoveries(shop: ShopRun) -> Iterator[Remark]:
         yield Remark(timeline.describe_late_row(row.facts), row.facts.order)
     duplicates = shop.reports("DuplicateIgnored", SagaAction)
     if resumed := shop.reports("SagasResumed", ResumedSagas):
-        orders = {order for each in resumed for order in each.facts.commands}
-        repeated = [each.facts.order for each in duplicates if each.facts.order in orders]
+        orders: set[str] = set()
+        for report in resumed:
+            orders.update(report.facts.commands)
+        repeated = [duplicate.facts.order for duplicate in duplicates if duplicate.facts.order in orders]
         text = (
             f"The orchestrator found {counted(len(orders), 'unfinished order')} in its log, and sent the last"
         )

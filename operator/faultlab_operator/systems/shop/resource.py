@@ -39,6 +39,10 @@ def _unchanged(field: str) -> str:
 
 
 def _needs(rules: list[str], condition: str, setting: str) -> Rule:
+    """Returns the rule that these values of `breakRule` need `condition`.
+
+    `setting` is the advice otherwise.
+    """
     return Rule(
         f"!has(self.breakRule) || !(self.breakRule in {rules}) || {condition}",
         f"breakRule {' or '.join(rules)} would break nothing here: write {setting}",

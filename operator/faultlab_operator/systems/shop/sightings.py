@@ -12,20 +12,23 @@ from faultlab_operator.systems.shop.history import Report, ShopRun
 
 _HALF_DONE: Final = ("reserved", "charged")
 _NEWS_NS: Final = 2 * NS_PER_S
-"""The time that news of a step may take to reach the orders service."""
+"""How long the event of a step may take to reach the orders service."""
 _LASTING_NS: Final = 3 * NS_PER_S // 2
-"""A slow vote causes a doubt too, but a shorter one."""
+"""How long a transaction must be in doubt to count. A slow vote leaves it in doubt too, but more briefly."""
 
 
 def half_done_reads(shop: ShopRun) -> Iterator[tuple[Operation, str]]:
-    """Each read with each order that it showed between two steps."""
-    return (
-        (read, order) for read in shop.reads for order, state in read.result.items() if state in _HALF_DONE
-    )
+    """Yields (read, order) for each order that a read showed between two steps."""
+    for read in shop.reads:
+        for order, state in read.result.items():
+            if state in _HALF_DONE:
+                yield read, order
 
 
 def uninformed_reads(shop: ShopRun) -> Iterator[tuple[Operation, str, int]]:
-    """Each read that showed an order as pending long after its first step, with that order and the delay."""
+    """Yields (read, order, delay in ns) for each order that a read showed as pending long after its first
+    step.
+    """
     for read in shop.reads:
         for order, state in read.result.items():
             if state == "pending" and order in shop.ledger:
@@ -35,25 +38,23 @@ def uninformed_reads(shop: ShopRun) -> Iterator[tuple[Operation, str, int]]:
 
 
 def blocked(shop: ShopRun) -> list[Operation]:
-    """The orders and cancellations that gave up waiting for a lock."""
+    """Returns the orders and cancellations that gave up waiting for a lock, ordered by start."""
     writes = (*shop.placements.values(), *shop.cancellations)
-    return sorted(
-        (each for each in writes if (each.error or "").startswith(LOCKED)), key=lambda each: each.start
-    )
+    locked_out = [write for write in writes if (write.error or "").startswith(LOCKED)]
+    return sorted(locked_out, key=lambda write: write.start)
 
 
 def forgetful_reads(shop: ShopRun) -> Iterator[tuple[Operation, Operation]]:
-    """Each read that lacks an order of its customer which had been accepted before, with that order."""
+    """Yields (read, placement) for each read that lacks its customer's own, already accepted order."""
     for read in shop.reads:
         missing = (shop.placements[order] for order in read.value if order not in read.result)
-        if placed := next(
-            (each for each in missing if each.end is not None and each.end <= read.start), None
-        ):
+        accepted = (request for request in missing if request.end is not None and request.end <= read.start)
+        if placed := next(accepted, None):
             yield read, placed
 
 
 def replayed(shop: ShopRun) -> Iterator[tuple[Report[ModelCheckpoint], Report[ModelCheckpoint]]]:
-    """Pairs each checkpoint of a rebuilt read model with the first one at its position, by the same code."""
+    """Yields (original, replay) for each checkpoint of a read model that was rebuilt by the same code."""
     first: dict[tuple[str, int, str], Report[ModelCheckpoint]] = {}
     for report in shop.reports("ModelAt", ModelCheckpoint):
         original = first.setdefault((report.member, report.facts.position, report.facts.projection), report)
@@ -66,18 +67,18 @@ class LastingDoubt(NamedTuple):
 
     order: str
     reports: list[Report[Doubt]]
-    """In the order of time."""
+    """The participants' reports of being in doubt, in order of time."""
     resolution: Report[Resolution] | None
-    """That of the last participant to learn the decision."""
+    """The report of the last participant to learn the decision; None if none did."""
 
     @property
     def began_ns(self) -> int:
-        """When a participant first reported it, which is about a second after its vote."""
+        """When a participant first reported being in doubt, which is about a second after its vote."""
         return self.reports[0].time_ns
 
     @property
     def length_ns(self) -> float:
-        """Infinite if it was never resolved."""
+        """How long the transaction was in doubt; infinite if it was never resolved."""
         return math.inf if self.resolution is None else self.resolution.time_ns - self.began_ns
 
     def is_open_at(self, time_ns: int) -> bool:
@@ -85,11 +86,16 @@ class LastingDoubt(NamedTuple):
 
 
 def lasting_doubts(shop: ShopRun) -> list[LastingDoubt]:
-    """The longest first: on an overloaded machine, slow votes cause some even without a fault."""
-    resolutions = {each.facts.order: each for each in shop.reports("DoubtResolved", Resolution)}
+    """Returns the transactions that were in doubt for long, the longest first.
+
+    On an overloaded machine, slow votes cause some even without a fault.
+    """
+    resolutions = {
+        resolution.facts.order: resolution for resolution in shop.reports("DoubtResolved", Resolution)
+    }
     by_order: dict[str, list[Report[Doubt]]] = {}
     for report in shop.reports("InDoubt", Doubt):
         by_order.setdefault(report.facts.order, []).append(report)
     doubts = (LastingDoubt(order, reports, resolutions.get(order)) for order, reports in by_order.items())
-    lasting = [each for each in doubts if each.length_ns >= _LASTING_NS]
-    return sorted(lasting, key=lambda each: each.length_ns, reverse=True)
+    lasting = [doubt for doubt in doubts if doubt.length_ns >= _LASTING_NS]
+    return sorted(lasting, key=lambda doubt: doubt.length_ns, reverse=True)

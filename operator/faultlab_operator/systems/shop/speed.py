@@ -20,16 +20,16 @@ class Speed(NamedTuple):
     period: str
     offered_per_s: float
     finished_per_s: float
-    """Only the period's own orders count, so that a backlog from before cannot make it exceed the offer."""
+    """The rate of the period's own orders that finished in it. A backlog cannot raise it above the offer."""
     answer_ns: int | None
     finish_ns: int | None
-    """Until the order was confirmed."""
+    """The median time until an order was confirmed."""
     throughput_per_s: float
-    """All orders that were finished in the period, whenever they had been placed."""
+    """The rate of all orders that finished in the period, whenever they had been placed."""
 
 
 def speeds(shop: ShopRun) -> list[Speed]:
-    """Before the first fault and from then until the last heal; without faults, the whole run."""
+    """Returns the speed before the faults and during them; without faults, that of the whole run."""
     placed, faults = list(shop.placements.values()), shop.run.faults
     start_ns = placed[0].start + NS_PER_S  # Connections are opened in the first second.
     periods = {"no fault": (start_ns, placed[-1].start)}
@@ -43,7 +43,7 @@ def speeds(shop: ShopRun) -> list[Speed]:
 
 
 def _speed(shop: ShopRun, period: str, start_ns: int, end_ns: int) -> Speed:
-    own = finished = all_finished = 0
+    offered = finished = all_finished = 0
     answer_times, confirm_times = [], []
     for order, placed in shop.placements.items():
         finished_ns = _finished_ns(shop, order)
@@ -51,7 +51,7 @@ def _speed(shop: ShopRun, period: str, start_ns: int, end_ns: int) -> Speed:
         all_finished += in_time
         if not start_ns <= placed.due < end_ns:
             continue
-        own += 1
+        offered += 1
         finished += in_time
         if placed.outcome == "ok":
             answer_times.append(placed.latency or 0)
@@ -59,11 +59,11 @@ def _speed(shop: ShopRun, period: str, start_ns: int, end_ns: int) -> Speed:
             confirm_times.append(finished_ns - placed.due)
     length_s = (end_ns - start_ns) / NS_PER_S
     latencies = _median(answer_times), _median(confirm_times)
-    return Speed(period, own / length_s, finished / length_s, *latencies, all_finished / length_s)
+    return Speed(period, offered / length_s, finished / length_s, *latencies, all_finished / length_s)
 
 
 def _finished_ns(shop: ShopRun, order: str) -> int | None:
-    """When an order was first confirmed or rejected: by its answer, or else by the books."""
+    """Returns when an order was first confirmed or rejected, by its reply or else by the books; or None."""
     placed, row = shop.placements[order], shop.orders.get(order)
     if placed.result in FINAL:
         return placed.completed
@@ -80,21 +80,16 @@ def _median(values: Sequence[int]) -> int | None:
 
 
 def speed_table(periods: Sequence[Speed]) -> TableRecord:
-    rows = tuple(
-        (
-            each.period,
-            f"{each.offered_per_s:.1f}",
-            f"{each.finished_per_s:.1f}",
-            *("-" if latency is None else duration(latency) for latency in (each.answer_ns, each.finish_ns)),
-        )
-        for each in periods
-    )
+    rows: list[tuple[str, ...]] = []
+    for speed in periods:
+        latencies = ["-" if ns is None else duration(ns) for ns in (speed.answer_ns, speed.finish_ns)]
+        rows.append((speed.period, f"{speed.offered_per_s:.1f}", f"{speed.finished_per_s:.1f}", *latencies))
     heads = ("", "placed/s", "of these, finished in the period", "answered after", "confirmed after")
-    return TableRecord("Orders a second, with median latencies", heads, rows)
+    return TableRecord("Orders a second, with median latencies", heads, tuple(rows))
 
 
 def speed_figures(periods: Sequence[Speed]) -> Iterator[Figure]:
-    """Those of the last period: during the faults, if there were any."""
+    """Yields the figures of the last period, which is that of the faults if there were any."""
     for speed in periods[-1:]:
         when = "" if speed.period == "no fault" else f" {speed.period}"
         yield Figure("ordersFinishedPerSecond", f"Orders finished{when}", speed.finished_per_s, "perSecond")

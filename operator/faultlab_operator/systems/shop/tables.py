@@ -12,12 +12,15 @@ from faultlab_operator.systems.shop.losses import Balance, balances
 
 
 def books(shop: ShopRun) -> TableRecord:
-    """Each row has two amounts that must be equal. The last differs whenever any order went wrong."""
+    """Returns a table whose rows each have two amounts that must be equal.
+
+    The amounts in the last row differ whenever any order went wrong.
+    """
     totals = shop.audits[0].books
     paid = sum(audit.books.spent for audit in shop.audits)
-    shipped = sum(each.parcels * each.price for each in balances(shop))
+    shipped = sum(balance.parcels * balance.price for balance in balances(shop))
     confirmed = sum(row.state == "confirmed" for row in shop.orders.values())
-    parcels = sum(each.parcels for each in balances(shop))
+    parcels = sum(balance.parcels for balance in balances(shop))
     wrong = shop.orders_that_break(*BOOKS)
     placed = len(shop.placements.keys() | wrong)
     sides = (
@@ -27,39 +30,48 @@ def books(shop: ShopRun) -> TableRecord:
         ("orders", placed, "placed", placed - len(wrong), "done once, or not at all"),
     )
     rows = []
-    for name, left, left_is, right, right_is in sides:
-        write = dollars if name == "money" else number
-        difference = "none" if left == right else write(abs(left - right))
-        rows.append((name, f"{write(left)} {left_is}", f"{write(right)} {right_is}", difference))
+    for name, left, left_label, right, right_label in sides:
+        format_amount = dollars if name == "money" else number
+        difference = "none" if left == right else format_amount(abs(left - right))
+        rows.append(
+            (name, f"{format_amount(left)} {left_label}", f"{format_amount(right)} {right_label}", difference)
+        )
     return TableRecord("The books at the end", ("", "this", "must equal this", "difference"), tuple(rows))
 
 
 def _money_lost(balance: Balance) -> Iterator[tuple[str, int]]:
+    """Yields (description, dollars) for each way in which an order can lose money. The amount may be zero."""
     yield "charged more than once" if balance.parcels > 0 else "charged, and not shipped", balance.overcharged
     yield "shipped, and not paid" if balance.charges == 0 else "refunded too often", balance.undercharged
     yield "shipped more than once", balance.given_away - balance.undercharged
 
 
 def damage(shop: ShopRun) -> TableRecord:
-    """An order can be in several rows. Only money that somebody lost is given in dollars."""
+    """Returns a table of the orders and costs for each kind of damage.
+
+    An order can be in several rows. Only money that somebody lost is given in dollars.
+    """
     money: dict[str, list[int]] = {}
     units: dict[str, list[int]] = {}
-    for each in balances(shop):
-        for kind, amount in _money_lost(each):
+    for balance in balances(shop):
+        for kind, amount in _money_lost(balance):
             if amount:
                 money.setdefault(kind, []).append(amount)
-        if each.miscounted_units:
+        if balance.miscounted_units:
             kind = (
-                "reserved, and not shipped" if each.reservations > each.parcels else "in stock, but not there"
+                "reserved, and not shipped"
+                if balance.reservations > balance.parcels
+                else "in stock, but not there"
             )
-            units.setdefault(kind, []).append(each.miscounted_units)
-    rows = [(kind, number(len(each)), dollars(sum(each))) for kind, each in money.items()]
-    rows += [(kind, number(len(each)), counted(sum(each), "unit")) for kind, each in units.items()]
+            units.setdefault(kind, []).append(balance.miscounted_units)
+    rows = [(kind, number(len(amounts)), dollars(sum(amounts))) for kind, amounts in money.items()]
+    rows += [(kind, number(len(amounts)), counted(sum(amounts), "unit")) for kind, amounts in units.items()]
     rows += [(kind, number(count), "") for kind, count in Counter(_loose_ends(shop)).most_common()]
     return TableRecord("The damage", ("", "orders", "cost"), tuple(rows))
 
 
 def _loose_ends(shop: ShopRun) -> Iterator[str]:
+    """Yields a description for each order's damage that has no cost in money or stock."""
     for _ in shop.orders_that_break("effectsHaveOrders"):
         yield "acted on, but unknown to the orders service"
     for order, row in shop.orders.items():

@@ -1,4 +1,4 @@
-"""Tells what a shop's members reported, each sentence with its time. Pure."""
+"""Turns what a shop's members reported into sentences, each with its time. Pure."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -22,27 +22,35 @@ def _step(report: Report[SagaAction]) -> str:
 
 
 def transaction_name(shop: ShopRun, doubt: LastingDoubt) -> str:
-    """A customer only cancels an order that has been committed, so a doubt after that is about cancelling."""
-    cancelled = any(each.start < doubt.began_ns for each in shop.cancellations_of(doubt.order))
+    """Returns the name of an in-doubt transaction: its order, or the cancellation of that order.
+
+    A customer only cancels an order that has been committed, so any doubt after that concerns the
+    cancellation.
+    """
+    cancelled = any(
+        cancellation.start < doubt.began_ns for cancellation in shop.cancellations_of(doubt.order)
+    )
     return f"the cancellation of {short(doubt.order)}" if cancelled else short(doubt.order)
 
 
 def describe_doubt(shop: ShopRun, doubt: LastingDoubt) -> str:
-    """Who could not decide, and what stayed locked. Without a full stop."""
+    """Returns a sentence, without a full stop, on who could not decide and what stayed locked."""
     members = sorted({report.member for report in doubt.reports})
-    who = "All four services" if len(members) == len(SERVICES) else names(members)
+    participants = "All four services" if len(members) == len(SERVICES) else names(members)
     name = transaction_name(shop, doubt)
-    text = f"{who} had voted yes on {name} and heard no decision, so could neither commit nor abort"
+    text = f"{participants} had voted yes on {name} and heard no decision, so could neither commit nor abort"
     placed = shop.placements.get(doubt.order)
     item = f' for the item "{placed.value["item"]}"' if placed else ""
     rows = {"stock": f"the stock row{item}", "accounts": "the customer's account"}
-    tables = {table for report in doubt.reports for table in report.facts.tables}
+    tables: set[str] = set()
+    for report in doubt.reports:
+        tables.update(report.facts.tables)
     locked = " and ".join(row for table, row in rows.items() if table in tables)
     return f"{text}; {locked} stayed locked" if locked else text
 
 
 def _doubts(shop: ShopRun) -> Iterator[Sentence]:
-    survived = {each.facts.order: each for each in reversed(shop.reports("StillPrepared", Doubt))}
+    survived = {prepared.facts.order: prepared for prepared in reversed(shop.reports("StillPrepared", Doubt))}
     for doubt in lasting_doubts(shop)[:_MOST_NAMED]:
         name = transaction_name(shop, doubt)
         yield Sentence(doubt.began_ns, f"{describe_doubt(shop, doubt)}.")
@@ -74,9 +82,9 @@ def _sagas(shop: ShopRun) -> Iterator[Sentence]:
 
 
 def latest_row(shop: ShopRun) -> Report[LateRow] | None:
-    """The outbox row that most others overtook.
+    """Returns the outbox row that was overtaken by the most others, or None.
 
-    Neighbours swap places all the time, and so do the steps that a worker does at once. Neither counts.
+    Neighbouring rows swap all the time, and so do the steps that a worker does at once. Neither counts.
     """
     rows = []
     for row in shop.reports("CommittedLate", LateRow):
@@ -104,7 +112,7 @@ def describe_gap(report: Report[OffsetJump]) -> str:
 
 def _messages(shop: ShopRun) -> Iterator[Sentence]:
     duplicates = shop.reports("DuplicateIgnored", SagaAction)
-    first = {(each.member, each.facts.action): each for each in reversed(duplicates)}
+    first = {(duplicate.member, duplicate.facts.action): duplicate for duplicate in reversed(duplicates)}
     for report in first.values():
         text = f"{report.member} was asked again to {_step(report)}, found the message in its inbox"
         yield Sentence(report.time_ns, f"{text}, and did nothing.")
@@ -119,7 +127,7 @@ def _messages(shop: ShopRun) -> Iterator[Sentence]:
 
 
 def changed_projections(shop: ShopRun) -> list[tuple[Report[ModelCheckpoint], Report[ModelCheckpoint]]]:
-    """The last checkpoint of each projector whose code was replaced, with the first of its successor."""
+    """Returns (last old checkpoint, first new checkpoint) for each projector whose code was replaced."""
     latest: dict[str, Report[ModelCheckpoint]] = {}
     changes = []
     for report in shop.reports("ModelAt", ModelCheckpoint):

@@ -1,4 +1,4 @@
-"""One order's way through the shop, put together from the history, four databases and the events. Pure."""
+"""Traces one order through the shop, from the history, the four databases and the events. Pure."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -11,13 +11,12 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.shop.history import ShopRun
 
 Step = tuple[int, str, str]
-"""When, who, and what."""
+"""The time in ns, the actor, and what happened."""
 
-_SERVICE_OF: Final = {
-    effect: service
-    for service, pair in zip(("inventory", "payments", "shipping"), UNDONE_BY.items(), strict=True)
-    for effect in pair
-}
+_SERVICE_OF: Final[dict[str, str]] = {}
+"""The service that is responsible for each effect, and for the compensation that undoes it."""
+for _service, _effects in zip(("inventory", "payments", "shipping"), UNDONE_BY.items(), strict=True):
+    _SERVICE_OF.update(dict.fromkeys(_effects, _service))
 _SAGA_EVENTS: Final = {
     "StepTimedOut": "gave up waiting for {action}, and compensated",
     "CompensatedEarly": "had nothing to {action} yet, and left a note for the step",
@@ -27,20 +26,21 @@ _SAGA_EVENTS: Final = {
 
 
 def way(shop: ShopRun, order: str) -> TableRecord:
+    """Returns a table of everything that happened to one order, in order of time."""
     steps = [*_requests(shop, order), *_stored(shop, order), *_reported(shop, order)]
     steps.sort(key=lambda step: step[0])
-    rows = tuple((f"{at_ns / NS_PER_S:.3f} s", who, what) for at_ns, who, what in steps)
-    wanted = shop.placements[order].value if order in shop.placements else None
-    goods = f" (item {wanted['item']}, quantity {wanted['units']})" if wanted else ""
+    rows = tuple((f"{at_ns / NS_PER_S:.3f} s", actor, action) for at_ns, actor, action in steps)
+    request = shop.placements[order].value if order in shop.placements else None
+    goods = f" (item {request['item']}, quantity {request['units']})" if request else ""
     return TableRecord(f"The way of {short(order)}{goods}", ("at", "who", "what"), rows)
 
 
 def _requests(shop: ShopRun, order: str) -> Iterator[Step]:
     placed = [shop.placements[order]] if order in shop.placements else []
-    for each in (*placed, *shop.cancellations_of(order)):
-        yield each.start, "customer", "ordered" if each.f == "order" else "asked to cancel"
-        if each.completed is not None:
-            yield each.completed, "customer", _answer(each)
+    for request in (*placed, *shop.cancellations_of(order)):
+        yield request.start, "customer", "ordered" if request.f == "order" else "asked to cancel"
+        if request.completed is not None:
+            yield request.completed, "customer", _answer(request)
 
 
 def _answer(request: Operation) -> str:
@@ -52,7 +52,10 @@ def _answer(request: Operation) -> str:
 
 
 def _stored(shop: ShopRun, order: str) -> Iterator[Step]:
-    """A row has the time at which it was written, which in two-phase commit is before the vote."""
+    """Yields the steps that the databases recorded, each at the time when its row was written.
+
+    In two-phase commit, that time is before the vote.
+    """
     done: set[str] = set()
     for entry in shop.ledger.get(order, ()):
         again = " again" if entry.effect in done else ""

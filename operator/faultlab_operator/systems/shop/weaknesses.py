@@ -8,9 +8,11 @@ from faultlab_operator.systems.shop.history import ShopRun
 
 
 class Weakness(NamedTuple):
+    """A setting of the shop that lets orders break, with the sentence that explains how."""
+
     applies: Callable[[ShopRun], bool]
     breaks: str
-    """The check that it violates first."""
+    """The check that the weakness violates first."""
     explanation: str
 
 
@@ -61,12 +63,14 @@ _WEAKNESSES: Final = (
 
 
 def culprit(shop: ShopRun) -> Weakness | None:
-    """The one weakness that can have done the damage; None if there is no damage, or several suspects.
+    """Returns the one weakness that can have caused the damage; None if there are none or several.
 
     The books are audited once every outbox is empty and every log is read to its end. An order that is
-    unfinished then waits for a message that is gone.
+    unfinished by then waits for a message that is gone.
     """
     if shop.run.settings.get("breakRule") or shop.reports("MessagesMissed", OffsetJump):
         return None
-    suspects = [each for each in _WEAKNESSES if shop.problems[each.breaks] and each.applies(shop)]
+    suspects = [
+        weakness for weakness in _WEAKNESSES if shop.problems[weakness.breaks] and weakness.applies(shop)
+    ]
     return suspects[0] if len(suspects) == 1 else None

@@ -8,14 +8,15 @@ from faultlab_operator.systems.raft.resource import Configuration, Configuration
 
 
 def answering(views: Mapping[str, MemberView]) -> list[RaftStatus]:
-    """The statuses of members that answered."""
+    """Returns the statuses of the members that answered the last poll."""
     return [view.status for view in views.values() if view.reachable and isinstance(view.status, RaftStatus)]
 
 
 def believed_leader(views: Mapping[str, MemberView]) -> RaftStatus | None:
-    """The leader whose configuration counts: no member knows of a later term.
+    """Returns the status of the leader whose configuration counts, or None if a member knows a later term.
 
-    A partitioned leader still reports its old configuration; the members that it lost report a later term.
+    A partitioned leader still reports its old configuration, while the members that it lost report a later
+    term.
     """
     statuses = {status.member: status for status in answering(views)}
     leader = statuses.get(who_leads(views) or "")
@@ -25,11 +26,14 @@ def believed_leader(views: Mapping[str, MemberView]) -> RaftStatus | None:
 
 
 def known_configuration(cluster: RaftCluster, leader: RaftStatus | None) -> ConfigurationStatus | None:
-    """The leader's, once it is committed: what is not may be lost with it, and its new ids as well. Else the
-    one that was known last; None before there was any."""
-    found = None if leader is None else leader.configuration
-    if leader is not None and found is not None and found.index <= leader.commit_index:
-        return found
+    """Returns the leader's configuration if it is committed, or else the one in the cluster's status.
+
+    An uncommitted configuration may be lost with its leader, along with its new ids. Returns None before any
+    configuration is known.
+    """
+    reported = None if leader is None else leader.configuration
+    if leader is not None and reported is not None and reported.index <= leader.commit_index:
+        return reported
     last = cluster.status.configuration
     if last is None:
         return None
@@ -56,13 +60,13 @@ def names(members: Iterable[MemberIdentity]) -> set[str]:
 
 
 def ids(configuration: ConfigurationStatus) -> dict[str, str]:
-    """Every member's id by its name: no name has two at a time."""
+    """Returns every member's id by its name. A name never has two ids at once."""
     members = (*configuration.outgoing, *configuration.voters, *configuration.learners)
     return {member.name: member.id for member in members}
 
 
 def is_exactly(configuration: ConfigurationStatus | None, wanted: Iterable[str]) -> bool:
-    """These are the voters, and nothing is under way."""
+    """Returns whether the voters are exactly these members, and no change is under way."""
     return (
         configuration is not None
         and not configuration.outgoing
@@ -72,11 +76,11 @@ def is_exactly(configuration: ConfigurationStatus | None, wanted: Iterable[str])
 
 
 def is_confirmed(views: Mapping[str, MemberView], wanted: Iterable[str]) -> bool:
-    """Whether a majority of the wanted members follow a leader and know no configuration but themselves, one
-    that is committed: until then a crash of all may bring back the one before, whose members it needs.
+    """Returns whether a majority of the desired members confirm a committed configuration of exactly them.
 
-    To leave that configuration a majority of it must first have the joint one in its logs (thesis 4.3): so
-    nobody outside of it decides, whatever a leader that was cut off believes. Ask with fresh views.
+    Until then, a crash of all members may bring back the previous configuration, which needs its old members.
+    To leave that configuration, a majority of it must first have the joint one in its logs (thesis 4.3). So
+    no other member can decide, whatever a cut-off leader believes. Pass fresh views.
     """
     leader, members = believed_leader(views), set(wanted)
     if leader is None or leader.configuration is None or not is_exactly(leader.configuration, members):
@@ -94,7 +98,7 @@ def is_confirmed(views: Mapping[str, MemberView], wanted: Iterable[str]) -> bool
 
 
 def following(configuration: ConfigurationStatus, views: Mapping[str, MemberView]) -> set[str]:
-    """The voters that are ready and follow the believed leader, itself included."""
+    """Returns the names of the voters that are ready and follow the current leader, including the leader."""
     leader = believed_leader(views)
     if leader is None:
         return set()

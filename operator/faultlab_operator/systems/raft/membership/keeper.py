@@ -37,7 +37,7 @@ _FORBIDDEN = 403
 
 
 class MembershipKeeper:
-    """Level-triggered; keeps nothing but of which sizes the leftover volumes are known to be gone."""
+    """Changes a Raft cluster's membership to match its spec, and removes the pods and volumes left over."""
 
     def __init__(self, services: Services, keys: PeerKeys) -> None:
         self._services = services
@@ -51,10 +51,11 @@ class MembershipKeeper:
     async def settle(
         self, key: Key, cluster: RaftCluster, pods: Pods, pods_now: int | None
     ) -> MembershipResult:
-        """Sends the leader any desired change, and returns the plan for the child resources.
+        """Sends the leader any desired change, and returns the membership to render into the children.
 
-        Comes before the children are applied: pods that join find their ids in the ConfigMap, and pods
-        go only once their members have no part in the cluster any more. Raises KubeError.
+        Call it before the children are applied: pods that join find their ids in the ConfigMap, and pods are
+        removed only once their members have left the configuration. `pods_now` is the StatefulSet's number of
+        replicas, or None if it does not exist yet. Raises KubeError.
         """
         views = self._services.members.statuses(key)
         if self._is_quiet(cluster, views, pods, pods_now):
@@ -71,9 +72,9 @@ class MembershipKeeper:
         if leader is not None and refusal is not None and not (refusal.blocked or refusal.noted):
             await self._note(key, refusal)
         waiting_for = ""
-        order = request(cluster, configuration, refusal)
-        if leader is not None and order is not None:
-            reply, waiting_for = await self._send(key, cluster, leader, order)
+        change = request(cluster, configuration, refusal)
+        if leader is not None and change is not None:
+            reply, waiting_for = await self._send(key, cluster, leader, change)
             if reply is not None and reply.committed:
                 configuration = reply.configuration
         shrink = is_confirmed(views, wanted_names(cluster))
@@ -81,9 +82,9 @@ class MembershipKeeper:
         return MembershipResult(configuration, leader, membership, refusal, waiting_for)
 
     async def tidy(self, key: Key, cluster: RaftCluster, pods: Pods, outcome: MembershipResult) -> None:
-        """Ends pods whose members were replaced, and deletes the volumes of members that were removed.
+        """Deletes the pods of replaced members, and the volumes of removed members.
 
-        Comes after the children were applied. Raises KubeError.
+        Call it after the children were applied. Raises KubeError.
         """
         for pod in replaced_pods(outcome.configuration, pods):
             name = pod["metadata"]["name"]
@@ -92,16 +93,18 @@ class MembershipKeeper:
         await self._clear_volumes(key, cluster, pods, outcome)
 
     def _is_quiet(self, cluster: RaftCluster, views: Views, pods: Pods, pods_now: int | None) -> bool:
-        """Whether there is nothing to tell the leader and no pod to be taken away, as last polled."""
+        """Returns whether, as last polled, there is nothing to send the leader and no pod to remove."""
         configuration = known_configuration(cluster, believed_leader(views))
         refusal = next_refusal(configuration, pods, views)
         if refusal is not None or request(cluster, configuration, None) is not None:
             return False
-        wanted = rendered(cluster, configuration, pods_now, shrink=True)
-        return pods_now is None or wanted.pods >= pods_now
+        membership = rendered(cluster, configuration, pods_now, shrink=True)
+        return pods_now is None or membership.pods >= pods_now
 
     async def _note(self, key: Key, refusal: Refusal) -> None:
-        """Record the refused id before contacting the leader, so that a restarted operator knows it."""
+        """Records the refused id on the pod before the leader is contacted, so that a restarted operator
+        knows it.
+        """
         patch = {"metadata": {"uid": refusal.pod_uid, "annotations": {REFUSED_AS: refusal.id}}}
         await self._services.kube.patch("Pod", key.namespace, refusal.name, patch)
         log.info("%s: %s can no longer run as %s and is replaced", key, refusal.name, refusal.id)
@@ -110,13 +113,13 @@ class MembershipKeeper:
         self, key: Key, cluster: RaftCluster, leader: RaftStatus, order: MembershipRequest
     ) -> tuple[MembershipReply | None, str]:
         """Sends the request to the leader; returns its reply, if any, and what is still awaited."""
-        base = self._services.members.admin_url(key, leader.member)
-        if base is None:
+        admin_url = self._services.members.admin_url(key, leader.member)
+        if admin_url is None:
             return None, ""
         try:
             timeout_s = command_timeout_s(cluster.spec.election_timeout.ms / 1000)
             reply = await change_membership(
-                self._services.http, base, self._keys.proof(key), order, timeout_s
+                self._services.http, admin_url, self._keys.proof(key), order, timeout_s
             )
         except MemberRefused as error:
             if error.status == _FORBIDDEN:
@@ -124,19 +127,21 @@ class MembershipKeeper:
             return None, _refused(leader.member, error)
         except MemberUnreachable as error:
             return None, str(error)
-        waits = "" if reply.reached else f"{leader.member} waits for {reply.waiting_for or 'the others'}"
-        return reply, waits
+        waiting_for = (
+            "" if reply.reached else f"{leader.member} waits for {reply.waiting_for or 'the others'}"
+        )
+        return reply, waiting_for
 
     async def _clear_volumes(
         self, key: Key, cluster: RaftCluster, pods: Pods, outcome: MembershipResult
     ) -> None:
         """Deletes unused volumes, so that members added later start empty and no storage is wasted."""
         count = outcome.membership.pods
-        done = (cluster.metadata.uid, count)
+        marker = (cluster.metadata.uid, count)
         if any(number_of(cluster, pod["metadata"]["name"]) >= count for pod in pods):
             self._cleared.pop(key, None)
             return
-        if self._cleared.get(key) == done or count != cluster.spec.replicas:
+        if self._cleared.get(key) == marker or count != cluster.spec.replicas:
             return
         views = await self._services.members.refresh(key)
         if not is_confirmed(views, wanted_names(cluster)):
@@ -149,7 +154,7 @@ class MembershipKeeper:
                 uid = claim["metadata"].get("uid")
                 if await self._services.kube.delete("PersistentVolumeClaim", key.namespace, name, uid=uid):
                     log.info("%s: the volume %s of a removed member is deleted", key, name)
-        self._cleared[key] = done
+        self._cleared[key] = marker
 
 
 def _refused(command: str, error: MemberRefused) -> str:

@@ -15,7 +15,7 @@ from faultlab_operator.systems.raft.membership.refusals import Refusal
 from faultlab_operator.systems.raft.resource import RaftCluster
 
 INITIALIZED = "Initialized"
-"""Condition: the cluster was Ready once. It stays, whatever befalls the members later."""
+"""The condition that says the cluster was Ready once. It stays true, whatever happens later."""
 
 
 def wanted_names(cluster: RaftCluster) -> tuple[str, ...]:
@@ -23,7 +23,7 @@ def wanted_names(cluster: RaftCluster) -> tuple[str, ...]:
 
 
 def is_initialized(cluster: RaftCluster) -> bool:
-    """Whether every member has served once: from then on an empty volume is a loss."""
+    """Returns whether every member has served once. From then on, an empty volume means data loss."""
     return condition_is(cluster.status.conditions, INITIALIZED)
 
 
@@ -35,23 +35,25 @@ def founders(cluster: RaftCluster) -> int:
 def rendered(
     cluster: RaftCluster, configuration: ConfigurationStatus | None, pods_now: int | None, *, shrink: bool
 ) -> Membership:
-    """Returns the membership to render: everybody in the configuration, and at least `pods_now` pods unless
-    only the desired members are certain to take part (`shrink`)."""
+    """Returns the membership to render into the children, with a pod for everybody in the configuration.
+
+    There are at least `pods_now` pods, unless `shrink` says that only the desired members take part.
+    """
     if configuration is None or (configuration.index == 0 and not is_initialized(cluster)):
         return founding(cluster, founders(cluster))
-    known = ids(configuration)
-    pods = 1 + max((number_of(cluster, name) for name in known), default=founders(cluster) - 1)
-    if shrink:  # one of those wanted may be missing for a moment, while it is replaced
+    id_by_name = ids(configuration)
+    pods = 1 + max((number_of(cluster, name) for name in id_by_name), default=founders(cluster) - 1)
+    if shrink:  # A desired member may be missing briefly, while it is replaced.
         pods = max(pods, cluster.spec.replicas)
     elif pods_now is not None:
         pods = max(pods, pods_now)
-    shown = member_names(cluster.metadata.name, pods)
-    decide = [group for group in (configuration.voters, configuration.outgoing) if group]
+    pod_names = member_names(cluster.metadata.name, pods)
+    voter_groups = [group for group in (configuration.voters, configuration.outgoing) if group]
     return Membership(
-        members=tuple(_address(cluster, name, known.get(name)) for name in shown),
+        members=tuple(_address(cluster, name, id_by_name.get(name)) for name in pod_names),
         initial_state="existing",
         pods=pods,
-        spare=min((spare_of(len(group)) for group in decide), default=0),
+        spare=min((spare_of(len(group)) for group in voter_groups), default=0),
     )
 
 
@@ -60,8 +62,8 @@ def request(
 ) -> MembershipRequest | None:
     """Returns the request for the leader; None if nothing is to be changed yet."""
     replace = (refusal.id,) if refusal is not None and not refusal.blocked else ()
-    wanted = wanted_names(cluster)
-    if configuration is None or (is_exactly(configuration, wanted) and not replace):
+    desired = wanted_names(cluster)
+    if configuration is None or (is_exactly(configuration, desired) and not replace):
         return None
     if must_wait(cluster, configuration):
         return None
@@ -69,14 +71,16 @@ def request(
 
 
 def must_wait(cluster: RaftCluster, configuration: ConfigurationStatus) -> bool:
-    """A cluster does not grow before it has begun: the first members have no ids but their names, and need
-    each other's."""
+    """Returns whether a new cluster must wait before it grows, until its first members have all been ready.
+
+    The first members have no ids but their names, and need each other's.
+    """
     grows = set(wanted_names(cluster)) - names(configuration.voters)
     return bool(grows) and configuration.index == 0 and not is_initialized(cluster)
 
 
 def number_of(cluster: RaftCluster, member: str) -> int:
-    """A member's number, -1 for a name that is none of the cluster's."""
+    """Returns the number at the end of a member's name; -1 for a name that is not one of the cluster's."""
     prefix, _, number = member.rpartition("-")
     return int(number) if prefix == cluster.metadata.name and number.isdecimal() else -1
 

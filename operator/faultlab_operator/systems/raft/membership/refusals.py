@@ -1,4 +1,4 @@
-"""Members that refuse to start because their data is gone or damaged: pure functions of pods and answers.
+"""Finds the members that refuse to start because their data is gone or damaged. Pure.
 
 Such a member has lost acknowledged state and must not reuse its id. It is removed from the configuration and
 rejoins under a new id. The refused id is first recorded on the pod, so that later reconciles can check
@@ -16,7 +16,7 @@ from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.systems.raft.membership.configuration import following, ids, names
 
 REFUSED_AS: Final = "faultlab.dev/refused-as"
-"""Annotation of a pod: the member's id when its refusal was first seen."""
+"""The pod annotation that holds the member's id at the time when its refusal was first seen."""
 
 Object = Mapping[str, Any]
 
@@ -25,32 +25,32 @@ _LOG_HEAD: Final = re.compile(r"^\S+ [A-Z]+ [\w.]+: ")
 
 @dataclass(frozen=True, slots=True)
 class Refusal:
-    """A member to be replaced: one at a time."""
+    """A member that refuses to start without its data, and must be replaced. One is replaced at a time."""
 
     name: str
     id: str
-    """Its id in the configuration, whose data is lost."""
+    """The member's id in the configuration, whose data is lost."""
     pod_uid: str
     noted: bool
-    """Its replacement was begun."""
+    """Whether its id is recorded on its pod, which begins the replacement."""
     why: str
     """The member's own explanation; may be empty."""
     blocked: str = ""
-    """Why it cannot be replaced now; empty if it can."""
+    """Why the member cannot be replaced now; empty if it can."""
     queued: bool = False
-    """It is only waiting for an earlier step."""
+    """Whether the replacement is only waiting for an earlier step."""
     runs: bool = False
-    """It was started once more, and has not ended yet."""
+    """Whether the member was started once more, and has not ended yet."""
 
 
 def is_refused(pod: Object) -> bool:
-    """Whether the member's process has ended for want of its data, and does not run again already."""
+    """Returns whether the member's process ended for lack of its data, and is not running again."""
     return _ended(pod) is not None and not _runs(pod) and not is_terminating(pod)
 
 
 def refused_as(pod: Object) -> str | None:
-    found: str | None = (pod["metadata"].get("annotations") or {}).get(REFUSED_AS)
-    return found
+    member_id: str | None = (pod["metadata"].get("annotations") or {}).get(REFUSED_AS)
+    return member_id
 
 
 def next_refusal(
@@ -59,11 +59,11 @@ def next_refusal(
     """Picks the member to replace: the one already in progress, otherwise the first by name."""
     if configuration is None:
         return None
-    known = ids(configuration)
+    id_by_name = ids(configuration)
     open_refusals = [
         Refusal(
             str(pod["metadata"]["name"]),
-            known[pod["metadata"]["name"]],
+            id_by_name[pod["metadata"]["name"]],
             str(pod["metadata"].get("uid") or ""),
             refused_as(pod) is not None,
             _why(pod),
@@ -71,18 +71,18 @@ def next_refusal(
         )
         for pod in pods
         if _is_without_data(pod, views)
-        and pod["metadata"]["name"] in known
-        and refused_as(pod) in (None, known[pod["metadata"]["name"]])
+        and pod["metadata"]["name"] in id_by_name
+        and refused_as(pod) in (None, id_by_name[pod["metadata"]["name"]])
     ]
     if not open_refusals:
         return None
-    first = min(open_refusals, key=lambda each: (not each.noted, each.name))
+    first = min(open_refusals, key=lambda refusal: (not refusal.noted, refusal.name))
     if first.noted:
         return first
     under_way = names((*configuration.learners, *configuration.outgoing)) - {first.name}
     if under_way:
-        turn = f"{', '.join(sorted(under_way))} first"
-        return replace(first, blocked=f"it is waiting for its turn: {turn}", queued=True)
+        ahead = f"{', '.join(sorted(under_way))} first"
+        return replace(first, blocked=f"it is waiting for its turn: {ahead}", queued=True)
     blocked = _blocked(first, configuration, views)
     if first.runs and not blocked:
         return replace(first, blocked="it has been restarted and may recover", queued=True)
@@ -90,33 +90,33 @@ def next_refusal(
 
 
 def replaced_pods(configuration: ConfigurationStatus | None, pods: Sequence[Object]) -> list[Object]:
-    """Pods whose refused id has been replaced: a restart picks up the new id."""
+    """Returns the pods whose refused id has been replaced, so that a restart picks up the new id."""
     if configuration is None:
         return []
-    known = ids(configuration)
+    id_by_name = ids(configuration)
     return [
         pod
         for pod in pods
         if is_refused(pod)
         and refused_as(pod) is not None
-        and known.get(pod["metadata"]["name"]) not in (None, refused_as(pod))
+        and id_by_name.get(pod["metadata"]["name"]) not in (None, refused_as(pod))
     ]
 
 
 def _blocked(first: Refusal, configuration: ConfigurationStatus, views: Mapping[str, MemberView]) -> str:
+    """Returns a message if too few other voters are left to replace the member; empty otherwise."""
     voters = names(configuration.voters)
-    left = following(configuration, views) - {first.name}
-    if len(left) * 2 > len(voters):
+    remaining = following(configuration, views) - {first.name}
+    if len(remaining) * 2 > len(voters):
         return ""
     return (
-        f"only {len(left)} of {len(voters)} voters are left and follow a leader, which is not a majority: "
-        "bring the others back first; data that a majority has lost cannot be recovered"
+        f"only {len(remaining)} of {len(voters)} voters are left and follow a leader, which is not a "
+        "majority: bring the others back first; data that a majority has lost cannot be recovered"
     )
 
 
 def _is_without_data(pod: Object, views: Mapping[str, MemberView]) -> bool:
-    """Whether the member was refused and has not responded since. The result is stable across the kubelet's
-    restarts."""
+    """Returns whether the member refused to start and has not responded since, even across its restarts."""
     if _ended(pod) is None or is_terminating(pod):
         return False
     view = views.get(pod["metadata"]["name"])
@@ -124,7 +124,7 @@ def _is_without_data(pod: Object, views: Mapping[str, MemberView]) -> bool:
 
 
 def _ended(pod: Object) -> Mapping[str, Any] | None:
-    """How the member's process ended last, if it was for want of its data."""
+    """Returns the container's last termination if it was for lack of data, and otherwise None."""
     for container in (pod.get("status") or {}).get("containerStatuses") or ():
         now, before = container.get("state") or {}, container.get("lastState") or {}
         ended: Mapping[str, Any] | None = now.get("terminated") or before.get("terminated")
@@ -139,6 +139,6 @@ def _runs(pod: Object) -> bool:
 
 
 def _why(pod: Object) -> str:
-    """The last line that it logged, without the log's time and level."""
+    """Returns the last line that the member logged before it exited, without the time and level."""
     lines = str((_ended(pod) or {}).get("message") or "").strip().splitlines()
     return _LOG_HEAD.sub("", lines[-1])[:300] if lines else ""

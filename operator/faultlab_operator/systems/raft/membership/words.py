@@ -34,7 +34,7 @@ class MembershipResult:
     configuration: ConfigurationStatus | None
     """The configuration of the current or last leader; None before the first election."""
     leader: RaftStatus | None
-    """The one believed."""
+    """The status of the current leader, if there is one."""
     membership: Membership
     """The membership to render into the children."""
     refusal: Refusal | None = None
@@ -44,62 +44,65 @@ class MembershipResult:
 
 
 def membership_condition(cluster: RaftCluster, outcome: MembershipResult) -> ConditionValue:
-    """The condition `MembershipSettled`."""
-    configuration, wanted = outcome.configuration, wanted_names(cluster)
+    """Returns the condition `MembershipSettled`."""
+    configuration, desired = outcome.configuration, wanted_names(cluster)
     if configuration is None:
         return False, STARTING, "no leader has reported the voters yet"
     if outcome.refusal is not None:
         return _refused(outcome.refusal, outcome)
-    if is_exactly(configuration, wanted):
-        surplus = outcome.membership.pods - len(wanted)
+    if is_exactly(configuration, desired):
+        surplus = outcome.membership.pods - len(desired)
         if surplus <= 0:
-            return True, "AllMembersVote", _decide(wanted)
-        return False, SCALING_DOWN, f"{_decide(wanted)}; {_pods_of(surplus)} no longer needed"
+            return True, "AllMembersVote", _decide(desired)
+        return False, SCALING_DOWN, f"{_decide(desired)}; {_pods_of(surplus)} no longer needed"
     if must_wait(cluster, configuration):
         first = f"the first {founders(cluster)} must all have been ready once"
-        return False, STARTING, f"{len(wanted)} members are wanted: before others join {first}"
+        return False, STARTING, f"{len(desired)} members are wanted: before others join {first}"
     reason = _reason(cluster, configuration)
-    clauses = [*_learning(configuration, outcome.leader), *_going(configuration, wanted)]
+    clauses = [*_learning(configuration, outcome.leader), *_going(configuration, desired)]
     if outcome.leader is None:
         clauses.append("no leader has a majority: membership cannot change until one does")
     elif outcome.waiting_for:
         clauses.append(outcome.waiting_for)
-    return False, reason, "; ".join(clauses) or f"{', '.join(sorted(set(wanted)))} are to decide"
+    return False, reason, "; ".join(clauses) or f"{', '.join(sorted(set(desired)))} are to decide"
 
 
 def membership_events(before: RaftClusterStatus, after: RaftClusterStatus) -> list[Announcement]:
-    """Returns the Events for a membership change. What a first leader says is no news."""
-    was, now = _condition(before), _condition(after)
-    if was is None or now is None or before.configuration is None or after.configuration is None:
+    """Returns the Events for a membership change.
+
+    The first configuration that a leader reports is no change.
+    """
+    old, new = _condition(before), _condition(after)
+    if old is None or new is None or before.configuration is None or after.configuration is None:
         return []
-    news = []
+    events: list[Announcement] = []
     new_learners = _ids(after.configuration.learners) - _all_ids(before.configuration)
-    if (now.reason != was.reason or new_learners) and now.reason in (SCALING_UP, SCALING_DOWN):
-        news.append(Announcement("Normal", now.reason, now.message))
-    if now.reason in (REPLACING, BLOCKED) and (now.reason != was.reason or new_learners):
-        news.append(Announcement("Warning", now.reason, now.message))
+    if (new.reason != old.reason or new_learners) and new.reason in (SCALING_UP, SCALING_DOWN):
+        events.append(Announcement("Normal", new.reason, new.message))
+    if new.reason in (REPLACING, BLOCKED) and (new.reason != old.reason or new_learners):
+        events.append(Announcement("Warning", new.reason, new.message))
     voters = _ids(after.configuration.voters)
     if not after.configuration.joint and voters != _decided(before.configuration):
-        news.append(Announcement("Normal", "MembershipChanged", _change(before, after)))
-    return news
+        events.append(Announcement("Normal", "MembershipChanged", _change(before, after)))
+    return events
 
 
 def _change(before: RaftClusterStatus, after: RaftClusterStatus) -> str:
     assert before.configuration is not None
     assert after.configuration is not None
     old, new = _decided(before.configuration), _ids(after.configuration.voters)
-    words = [_decide(member.name for member in after.configuration.voters)]
+    clauses = [_decide(member.name for member in after.configuration.voters)]
     if new - old:
-        words.append(f"new: {', '.join(sorted(new - old))}")
+        clauses.append(f"new: {', '.join(sorted(new - old))}")
     if old - new:
-        words.append(f"removed: {', '.join(sorted(old - new))}")
-    return "; ".join(words)
+        clauses.append(f"removed: {', '.join(sorted(old - new))}")
+    return "; ".join(clauses)
 
 
 def _refused(refusal: Refusal, outcome: MembershipResult) -> ConditionValue:
-    why = f" ({refusal.why})" if refusal.why else ""
+    detail = f" ({refusal.why})" if refusal.why else ""
     if refusal.blocked:
-        clauses = [f"{refusal.name} must be replaced{why}, but not now: {refusal.blocked}"]
+        clauses = [f"{refusal.name} must be replaced{detail}, but not now: {refusal.blocked}"]
         if outcome.configuration is not None:
             clauses += _learning(outcome.configuration, outcome.leader)
         return False, REPLACING if refusal.queued else BLOCKED, "; ".join(clauses)
@@ -107,15 +110,18 @@ def _refused(refusal: Refusal, outcome: MembershipResult) -> ConditionValue:
     return (
         False,
         REPLACING,
-        f"{refusal.name} can no longer run as {refusal.id}{why}: it is removed and rejoins{waits}",
+        f"{refusal.name} can no longer run as {refusal.id}{detail}: it is removed and rejoins{waits}",
     )
 
 
 def _reason(cluster: RaftCluster, configuration: ConfigurationStatus) -> str:
-    """Why the configuration is not as wanted: a replacement stays one until the new id decides."""
+    """Returns the reason why the configuration differs from the spec.
+
+    It stays Replacing until the new id votes.
+    """
     before = _condition(cluster.status)
-    wanted = set(wanted_names(cluster))
-    missing = wanted - names(configuration.voters)
+    desired = set(wanted_names(cluster))
+    missing = desired - names(configuration.voters)
     if missing and before is not None and before.reason in (REPLACING, BLOCKED):
         return REPLACING
     return SCALING_UP if missing or configuration.learners else SCALING_DOWN
@@ -125,11 +131,11 @@ def _learning(configuration: ConfigurationStatus, leader: RaftStatus | None) -> 
     clauses = []
     for member in configuration.learners:
         progress = leader.peers.get(member.name) if leader is not None else None
-        has = ""
+        progress_text = ""
         if progress is not None and leader is not None:
-            has = f", {progress.match_index:,} of {leader.commit_index:,} entries"
-        called = member.name if member.id == member.name else f"{member.name} (as {member.id})"
-        clauses.append(f"{called} has joined as a learner{has}")
+            progress_text = f", {progress.match_index:,} of {leader.commit_index:,} entries"
+        label = member.name if member.id == member.name else f"{member.name} (as {member.id})"
+        clauses.append(f"{label} has joined as a learner{progress_text}")
     return clauses
 
 
@@ -150,7 +156,7 @@ def _pods_of(surplus: int) -> str:
 
 
 def _condition(status: RaftClusterStatus) -> Condition | None:
-    return next((each for each in status.conditions if each.type == SETTLED), None)
+    return next((condition for condition in status.conditions if condition.type == SETTLED), None)
 
 
 def _ids(members: Iterable[ConfigurationMember]) -> set[str]:
@@ -162,5 +168,5 @@ def _all_ids(configuration: Configuration) -> set[str]:
 
 
 def _decided(configuration: Configuration) -> set[str]:
-    """The voters before the change that is under way, if one is."""
+    """Returns the ids of the outgoing voters during a change, and otherwise of the current voters."""
     return _ids(configuration.outgoing or configuration.voters)
