@@ -52,8 +52,8 @@ def check_expectations(expect: Sequence[ExpectEntry], findings: Findings) -> lis
     for name, invariant in invariants.items():
         # An entry without `of` covers all components.
         expected_parts = {entry.of for entry in expect if _check_name(entry) == name}
-        if None not in expected_parts and (rest := invariant.unasked(expected_parts)) is not None:
-            records.append(_labelled(rest, name, ExpectEntry(check=name)))
+        if None not in expected_parts and (unlisted := invariant.unasked(expected_parts)) is not None:
+            records.append(_labelled(unlisted, name, ExpectEntry(check=name)))
     return records
 
 

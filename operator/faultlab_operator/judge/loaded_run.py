@@ -195,8 +195,8 @@ def _noting_truncation(record: RunRecord, size: int, event_count: int) -> RunRec
     A file that was cut at the end of a line is well formed, but may lack what decides the verdict.
     """
     if size < record.history_bytes:
-        found = f"has only {size:,}" if size else "is missing or empty"
-        reason = f"the run recorded {record.history_bytes:,} bytes of history, but {HISTORY_FILE} {found}"
+        shortfall = f"has only {size:,}" if size else "is missing or empty"
+        reason = f"the run recorded {record.history_bytes:,} bytes of history, but {HISTORY_FILE} {shortfall}"
         record = replace(record, history_complete=False, reasons=(*record.reasons, reason))
     if event_count < record.event_count:
         reason = f"the run recorded {record.event_count:,} events, but {EVENTS_FILE} has only {event_count:,}"

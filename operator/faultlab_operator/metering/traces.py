@@ -102,11 +102,11 @@ class Traces:
     def add(self, time_s: float, pods: Iterable[Pod], readings: Mapping[str, MeterReading]) -> None:
         """Adds one round of meter readings, which are keyed by the pod's name."""
         self.readings.add(time_s, 1)
-        known = [pod for pod in pods if pod.uid in self.by_uid or len(self.by_uid) < MAX_PODS]
-        for pod in known:
+        tracked = [pod for pod in pods if pod.uid in self.by_uid or len(self.by_uid) < MAX_PODS]
+        for pod in tracked:
             for address in pod.addresses:
                 self._pod_at[address] = pod
-        for pod in known:
+        for pod in tracked:
             reading, trace = readings.get(pod.name), self.by_uid.get(pod.uid)
             if trace is not None and (reading is None or reading.is_first or reading.is_sample):
                 # A response that was lost took its counts with it.
@@ -139,7 +139,7 @@ class Traces:
 
 
 def _series_of(flow: Flow, shape: Shape) -> Series:
-    known = next((candidate for candidate in flow if candidate.resembles(shape)), None)
-    if known is None:
-        known = shape if len(flow) < MAX_SIZES or shape.size <= 0 else Shape(False, OTHER_SIZE)
-    return flow.setdefault(known, Series())
+    similar = next((candidate for candidate in flow if candidate.resembles(shape)), None)
+    if similar is None:
+        similar = shape if len(flow) < MAX_SIZES or shape.size <= 0 else Shape(False, OTHER_SIZE)
+    return flow.setdefault(similar, Series())

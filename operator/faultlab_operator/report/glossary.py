@@ -104,11 +104,11 @@ def explained(
 
     `system_terms` are those of the system under load: see `System.glossary`.
     """
-    words = (*_OF_FAULTS, *(Word(*fields) for fields in own)) if own else WORDS
-    words = (*words, *_OF_CLOCKS)
+    terms = (*_OF_FAULTS, *(Word(*fields) for fields in own)) if own else WORDS
+    terms = (*terms, *_OF_CLOCKS)
     text = " ".join(texts)
     occurrences: list[tuple[int, Word]] = []
-    for word in SERVICE_WORDS if of_requests else words:
+    for word in SERVICE_WORDS if of_requests else terms:
         # The lookarounds keep a name such as demo-leader-0 from matching.
         match = re.search(rf"(?<![\w-])(?:{word.pattern})(?![\w-])", text, re.IGNORECASE)
         if match:

@@ -49,7 +49,10 @@ class LogTable(NamedTuple):
 
 
 def build_log_table(findings: Findings, events: Sequence[RunEvent]) -> LogTable:
-    """If not all records fit, keeps errors first, and then the lines closest to a fault's start or end."""
+    """Returns the table of log records and fault events, within its size limit.
+
+    If not all records fit, errors are kept first, and then the lines closest to a fault's start or end.
+    """
     faults = [
         Row(wall_ns(event.wall_time), "fault", "event", event.message)
         for event in events

@@ -46,22 +46,22 @@ class Recorder:
 
         Unwritten events are missing from the run.
         """
-        known = read_run_events(directory)
-        lines = _lines(known)
+        existing = read_run_events(directory)
+        lines = _lines(existing)
         self._bytes = len(lines)
         self._file: BinaryIO | None = None
         try:
-            if known:
+            if existing:
                 # A torn last line would swallow the next event.
                 replace_file(self._path, lines)
             self._file = self._path.open("ab", buffering=0)
         except OSError as error:
             self._give_up(error)
-        self._seen: set[_Identity] = {_identity(event) for event in known}
-        self._added = {(event.source, event.type, event.subject) for event in known}
-        self._next = max((event.id for event in known), default=0) + 1
-        self._checkpoints = sum(event.digest is not None for event in known)
-        self.written = len(known)
+        self._seen: set[_Identity] = {_identity(event) for event in existing}
+        self._added = {(event.source, event.type, event.subject) for event in existing}
+        self._next = max((event.id for event in existing), default=0) + 1
+        self._checkpoints = sum(event.digest is not None for event in existing)
+        self.written = len(existing)
         """The number of events in the file."""
         self.dropped = 0
         self.masker = Masker()

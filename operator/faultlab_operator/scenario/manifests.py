@@ -175,8 +175,8 @@ def fault_keys(scenario: Scenario) -> list[Key]:
     A drawn fault may be of any of the nemesis's kinds, since those that a node cannot do are replaced.
     """
     metadata, planned = scenario.metadata, planned_faults(scenario.spec, scenario.status.seed or 0)
-    known, nemesis = catalog(), scenario.spec.nemesis
-    drawn_kinds = sorted({known[name][0] for name in nemesis.faults}) if nemesis else []
+    drawable, nemesis = catalog(), scenario.spec.nemesis
+    drawn_kinds = sorted({drawable[name][0] for name in nemesis.faults}) if nemesis else []
     keys: list[Key] = []
     for index, fault in enumerate(planned):
         kinds = drawn_kinds if isinstance(fault, Drawn) else [fault.kind]

@@ -73,11 +73,11 @@ def see_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> Loa
         failed = status.message or "see the load pod's log"  # The LoadTest's condition has not caught up.
     # The pod of an earlier run may have responded under this name, so trust the status only once the LoadTest
     # itself has started.
-    known = status if resource.get("phase") not in (None, "Waiting", "Starting") else None
+    trusted_status = status if resource.get("phase") not in (None, "Waiting", "Starting") else None
     profile = _load_profile(scenario, cache)
     return LoadSeen(
         exists=True,
-        status=known,
+        status=trusted_status,
         failed=failed,
         complaint=ready.get("message", "") if ready.get("reason") in CANNOT_START else "",
         late_ms=profile.late_ms,
@@ -107,21 +107,23 @@ def see_faults(scenario: Scenario, cache: Cache) -> dict[str, FaultSeen]:
 def deleted_faults(scenario: Scenario, seen: Mapping[str, FaultSeen]) -> dict[str, FaultSeen]:
     """Returns the faults of this run that somebody deleted. They count as over, and are not recreated."""
     deleted: dict[str, FaultSeen] = {}
-    for known in scenario.status.faults:
-        if known.name in seen:
+    for recorded in scenario.status.faults:
+        if recorded.name in seen:
             continue
         record = FaultRecord(
-            name=known.name,
-            kind=known.kind,
-            injected_at=known.injected_at,
-            observed_at=known.observed_at,
-            healed_at=known.healed_at,
-            heal_verified_at=known.heal_verified_at,
-            cut_off=tuple(known.cut_off),
+            name=recorded.name,
+            kind=recorded.kind,
+            injected_at=recorded.injected_at,
+            observed_at=recorded.observed_at,
+            healed_at=recorded.healed_at,
+            heal_verified_at=recorded.heal_verified_at,
+            cut_off=tuple(recorded.cut_off),
             message="deleted by somebody during the run",
         )
-        reason = "" if known.heal_verified_at else f"{known.name} was deleted before its heal was proven"
-        deleted[known.name] = FaultSeen(record, over=True, closed=True, interrupted=reason)
+        reason = (
+            "" if recorded.heal_verified_at else f"{recorded.name} was deleted before its heal was proven"
+        )
+        deleted[recorded.name] = FaultSeen(record, over=True, closed=True, interrupted=reason)
     return deleted
 
 

@@ -29,8 +29,8 @@ def whose(obj: Mapping[str, Any], scenario: Scenario, cache: Cache) -> Whose:
     if obj["metadata"].get("deletionTimestamp"):
         return "leftover"
     for owner in owners:
-        known = cache.get("Scenario", scenario.metadata.namespace, owner["name"])
-        if known is None or known["metadata"].get("uid") != owner.get("uid"):
+        owner_object = cache.get("Scenario", scenario.metadata.namespace, owner["name"])
+        if owner_object is None or owner_object["metadata"].get("uid") != owner.get("uid"):
             return "leftover"
     return "foreign"
 

@@ -166,12 +166,12 @@ class _Context:
 
 def _must_break_off(context: _Context) -> str:
     """Returns why the run cannot go on to further faults, or an empty string if it can."""
-    spec, progress, seen = context.spec, context.progress, context.seen
+    spec, progress, observed = context.spec, context.progress, context.seen
     if _timed_out(context):
-        return timeout_reason(spec, progress.phase, seen)
-    if seen.load.failed:
-        return f"the load failed: {seen.load.failed}"
-    return (abort_reason(spec, seen) if progress.phase == "Fault" else "") or _history_full(seen)
+        return timeout_reason(spec, progress.phase, observed)
+    if observed.load.failed:
+        return f"the load failed: {observed.load.failed}"
+    return (abort_reason(spec, observed) if progress.phase == "Fault" else "") or _history_full(observed)
 
 
 def _operations(seen: Observation) -> int:
@@ -375,7 +375,7 @@ def _timeline_timeout_s(context: _Context, scripted: Sequence[Scripted]) -> floa
 
 
 def _replacing_s(fault: FaultRecord, now: datetime) -> float:
-    """How long a fault has been replacing pods. Its duration does not cover grace periods or a rollout."""
+    """Returns how long a fault has been replacing pods, which its own duration does not cover."""
     if fault.replacement is None or fault.injected_at is None:
         return 0.0
     ended = parse_time(fault.healed_at) if fault.healed_at else now
@@ -384,10 +384,10 @@ def _replacing_s(fault: FaultRecord, now: datetime) -> float:
 
 def _nemesis(context: _Context, planned: Sequence[Scripted | Drawn]) -> Step:
     """Begins the next drawn fault, or ends the phase, once the last is healed and all have recovered."""
-    seen, index = context.seen, len(context.seen.faults)
-    if seen.refusals:
-        return context.break_off(seen.refusals[0])
-    for name, fault in seen.faults.items():
+    observed, index = context.seen, len(context.seen.faults)
+    if observed.refusals:
+        return context.break_off(observed.refusals[0])
+    for name, fault in observed.faults.items():
         if fault.refused:
             return context.break_off(describe_refused_fault(name, fault.refused))
         if fault.closed and not fault.record.heal_verified_at:
@@ -398,15 +398,17 @@ def _nemesis(context: _Context, planned: Sequence[Scripted | Drawn]) -> Step:
     due_in = (0.0 if is_last else planned[index].rest_ms / 1000) - rested_s
     if due_in > 0:
         return context.wait(requeue_after_s=min(due_in, POLL_INTERVAL_S))
-    if seen.recovered_for == index:
+    if observed.recovered_for == index:
         return (
             context.on_to("Heal")
             if is_last
             else context.wait(CreateFault(index, fault_name(context.name, index)))
         )
-    if seen.lagging and -due_in > RECOVERY_TIMEOUT_S:
-        return context.break_off(f"the system did not recover within {rested_s:.0f} s: {seen.lagging}")
-    return context.wait(CheckRecovery(index), requeue_after_s=POLL_INTERVAL_S if seen.lagging else AT_ONCE_S)
+    if observed.lagging and -due_in > RECOVERY_TIMEOUT_S:
+        return context.break_off(f"the system did not recover within {rested_s:.0f} s: {observed.lagging}")
+    return context.wait(
+        CheckRecovery(index), requeue_after_s=POLL_INTERVAL_S if observed.lagging else AT_ONCE_S
+    )
 
 
 def _rested_s(context: _Context, indexes: Sequence[int]) -> float | None:
@@ -529,27 +531,29 @@ def _settle(context: _Context) -> Step:
 
 def _final_read(context: _Context) -> Step:
     """Tells the load to finish, and collects its history, even from a load that does not finish in time."""
-    seen, elapsed_s = context.seen, context.seconds_in("FinalRead") - context.seen.transfer_s
-    if seen.transferring:
+    observed, elapsed_s = context.seen, context.seconds_in("FinalRead") - context.seen.transfer_s
+    if observed.transferring:
         return context.wait(CollectHistory(context.progress))
-    limit_s = FINAL_READ_TIMEOUT_S + _operations(seen) // SCANNED_PER_S + audits_limit_s(context.spec)
+    limit_s = FINAL_READ_TIMEOUT_S + _operations(observed) // SCANNED_PER_S + audits_limit_s(context.spec)
     limit_s += repeated_reads_s(context.spec)
     late = () if elapsed_s <= limit_s else (f"the final read took longer than {limit_s:.0f} s",)
-    if seen.history_collected:
-        return context.on_to("Check", *late, *_unread(seen))
-    if seen.history_refused:
-        return context.on_to("Check", *late, seen.history_refused)
-    timeout_s = LAST_COLLECT_S + (0.0 if seen.load.failed else limit_s)
+    if observed.history_collected:
+        return context.on_to("Check", *late, *_unread(observed))
+    if observed.history_refused:
+        return context.on_to("Check", *late, observed.history_refused)
+    timeout_s = LAST_COLLECT_S + (0.0 if observed.load.failed else limit_s)
     if elapsed_s > timeout_s:
         return context.on_to("Check", *late, "the load's history could not be fetched")
-    phase = seen.load.status.phase if seen.load.status is not None else None
-    if phase == "finished" or seen.load.failed or late:
+    phase = observed.load.status.phase if observed.load.status is not None else None
+    if phase == "finished" or observed.load.failed or late:
         return context.wait(CollectHistory(context.progress))
-    may_go_on = context.progress.started_at("Fault") is not None and not _history_full(seen)
-    if may_go_on and awaits_recovery(context.spec, seen, elapsed_s):
+    may_go_on = context.progress.started_at("Fault") is not None and not _history_full(observed)
+    if may_go_on and awaits_recovery(context.spec, observed, elapsed_s):
         return context.wait()
     # A load that ended by itself has stopped, and waits to be finished.
-    return context.wait() if phase == "finishing" and not _load_is_over(seen) else context.wait(FinishLoad())
+    return (
+        context.wait() if phase == "finishing" and not _load_is_over(observed) else context.wait(FinishLoad())
+    )
 
 
 def _unread(seen: Observation) -> tuple[str, ...]:
@@ -559,14 +563,14 @@ def _unread(seen: Observation) -> tuple[str, ...]:
 
 
 def _check(context: _Context) -> Step:
-    seen = context.seen
-    if seen.verdict is not None:
-        return _done(context.on_to("Done"), cleans_up(context.spec, seen.verdict))
-    if seen.awaits_chatter and not context.progress.reasons:
+    observed = context.seen
+    if observed.verdict is not None:
+        return _done(context.on_to("Done"), cleans_up(context.spec, observed.verdict))
+    if observed.awaits_chatter and not context.progress.reasons:
         return context.wait()
-    limit_s = seen.check_timeout_s + CHECK_SLACK_S + seen.awaited_chatter_s
-    if seen.judge_error or context.seconds_in("Check") > limit_s:
-        reason = seen.judge_error or f"the judge took longer than {limit_s:.0f} s"
+    limit_s = observed.check_timeout_s + CHECK_SLACK_S + observed.awaited_chatter_s
+    if observed.judge_error or context.seconds_in("Check") > limit_s:
+        reason = observed.judge_error or f"the judge took longer than {limit_s:.0f} s"
         return _done(context.on_to("Done", reason), cleans_up(context.spec, None))
     return context.wait(Judge(context.progress))
 

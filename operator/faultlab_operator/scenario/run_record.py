@@ -153,9 +153,9 @@ def _as_it_ran(scenario: Scenario, manifests: Mapping[Key, Mapping[str, Any]]) -
             system["spec"] = with_defaults(system["kind"], system["spec"])
     for key in external_systems(scenario):
         if key in manifests:
-            known = manifests[key]
-            system = {"apiVersion": known["apiVersion"], "kind": key.kind, "metadata": {"name": key.name}}
-            spec["systems"].append({**system, "spec": known.get("spec") or {}})
+            manifest = manifests[key]
+            system = {"apiVersion": manifest["apiVersion"], "kind": key.kind, "metadata": {"name": key.name}}
+            spec["systems"].append({**system, "spec": manifest.get("spec") or {}})
     for entry in spec["timeline"]:
         entry["fault"]["spec"] = with_defaults(entry["fault"]["kind"], entry["fault"]["spec"])
     return spec

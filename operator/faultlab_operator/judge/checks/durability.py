@@ -52,38 +52,40 @@ class DurabilityChecks:
     def writes_kept(self) -> CheckRecord:
         """Checks that no acknowledged write was lost. Passes only if a loss would have shown."""
         name, started = "acknowledgedWritesKept", time.perf_counter()
-        kept = self.run.kept
+        durability = self.run.kept
         elapsed_ms = (time.perf_counter() - started) * 1000
-        if not self.lost.total and kept.skipped:
-            return _describe_divergence(CheckRecord(name, "fail", kept.judged, elapsed_ms), kept.skipped)
-        if not self.lost.total and (reason := self._why_unknown(kept)):
-            return CheckRecord(name, "unknown", kept.judged, elapsed_ms, reason)
+        if not self.lost.total and durability.skipped:
+            return _describe_divergence(
+                CheckRecord(name, "fail", durability.judged, elapsed_ms), durability.skipped
+            )
+        if not self.lost.total and (reason := self._why_unknown(durability)):
+            return CheckRecord(name, "unknown", durability.judged, elapsed_ms, reason)
         message = "the last reads show every acknowledged write, or what was written later"
         figures = self.lost.figures(totals(self.run.operations).last_end_ns)
-        record = CheckRecord(name, "pass", kept.judged, elapsed_ms, message, figures=figures)
+        record = CheckRecord(name, "pass", durability.judged, elapsed_ms, message, figures=figures)
         if self.lost.total:
-            evidence, damage = self._evidence(kept), self.lost.damage()
+            evidence, damage = self._evidence(durability), self.lost.damage()
             return replace(record, result="fail", message=self.losses(), evidence=evidence, damage=damage)
-        if kept.excused:
-            held = f"{_excused(kept.excused)} missing, and no other"
-            return replace(record, message=held, held="nothing was provably lost")
-        if not kept.covered:
+        if durability.excused:
+            clause = f"{_excused(durability.excused)} missing, and no other"
+            return replace(record, message=clause, held="nothing was provably lost")
+        if not durability.covered:
             return record
-        message += f"; {_missed(kept.covered)}, which looks the same whether a copy lagged or lost it"
+        message += f"; {_missed(durability.covered)}, which looks the same whether a copy lagged or lost it"
         return replace(
             record,
             message=message,
-            evidence={NOT_SEEN_AGAIN: len(kept.covered)},
+            evidence={NOT_SEEN_AGAIN: len(durability.covered)},
             held="every key ended with its latest write",
         )
 
     @cached_property
     def lost(self) -> Losses:
         """The writes that are missing in the end, and those whose loss later writes have hidden."""
-        kept = self.run.kept
+        durability = self.run.kept
         covered = [loss.write for loss in self.run.covered_losses if loss.write.index not in self.run.gone]
-        writes = [*kept.gone, *self.run.dropped, *covered]
-        return Losses(writes, kept.uncounted, kept.is_complete)
+        writes = [*durability.gone, *self.run.dropped, *covered]
+        return Losses(writes, durability.uncounted, durability.is_complete)
 
     def _why_unknown(self, kept: Kept) -> str:
         """Returns why the check for lost writes is undecided, or an empty string if it is decided."""
@@ -146,20 +148,20 @@ class DurabilityChecks:
 
         Returns an empty string if none is known to be.
         """
-        kept = self.run.kept
-        text = [self._gone(kept.gone)] if kept.gone else []
-        deletes = sum(write.f == "delete" for write in kept.gone)
-        if 0 < deletes < len(kept.gone):
+        durability = self.run.kept
+        text = [self._gone(durability.gone)] if durability.gone else []
+        deletes = sum(write.f == "delete" for write in durability.gone)
+        if 0 < deletes < len(durability.gone):
             text.append(f"{deletes:,} of these {'is a delete' if deletes == 1 else 'are deletes'}")
         if self.run.covered_losses:
-            text.append(_covered(self.run.covered_losses, besides=bool(kept.gone)))
+            text.append(_covered(self.run.covered_losses, besides=bool(durability.gone)))
         if dropped := len(self.run.dropped):
             text.append(f"{dropped:,} more {'was' if dropped == 1 else 'were'} dropped on arrival")
-        if kept.gone and kept.excused:
-            text.append(f"{_excused(kept.excused)} missing too")
-        if kept.uncounted:
-            increments = counted(kept.uncounted, "acknowledged increment")
-            text.append(f"{increments} of counters {_are(kept.uncounted)} gone")
+        if durability.gone and durability.excused:
+            text.append(f"{_excused(durability.excused)} missing too")
+        if durability.uncounted:
+            increments = counted(durability.uncounted, "acknowledged increment")
+            text.append(f"{increments} of counters {_are(durability.uncounted)} gone")
         return "; ".join(text)
 
     def _gone(self, gone: Sequence[Operation]) -> str:
@@ -181,14 +183,14 @@ class DurabilityChecks:
 
     def _evidence(self, kept: Kept) -> dict[str, Any]:
         covered = self.run.covered_losses
-        gone = [*kept.gone, *(loss.write for loss in covered)]
+        lost = [*kept.gone, *(loss.write for loss in covered)]
         return {
-            "gone": [as_evidence(write) for write in gone[:MAX_SHOWN]],
-            "count": len(gone),
+            "gone": [as_evidence(write) for write in lost[:MAX_SHOWN]],
+            "count": len(lost),
             "missedBy": [as_evidence(loss.read) for loss in covered[:MAX_SHOWN]],
             "uncounted": kept.uncounted,
-            "afterHeal": sum(1 for write in gone if self._after_a_heal(write)),
-            "acknowledgedBy": dict(Counter(write.last_member or "?" for write in gone)),
+            "afterHeal": sum(1 for write in lost if self._after_a_heal(write)),
+            "acknowledgedBy": dict(Counter(write.last_member or "?" for write in lost)),
         }
 
 

@@ -157,9 +157,9 @@ def _write_skews(groups: Sequence[Group]) -> CheckOutcome:
         f"at {seconds(second.start)} Alice and Bob each read that the other was on call in {first.key}, "
         "each went off call, and both committed"
     )
-    left = "left without a doctor on call"
+    clause = "left without a doctor on call"
     starts_ns = (shift[1].start for shift in shifts)
-    damage = counted_damage(len(shifts), f"shift was {left}", f"shifts were {left}", starts_ns)
+    damage = counted_damage(len(shifts), f"shift was {clause}", f"shifts were {clause}", starts_ns)
     return CheckOutcome(at_risk(groups, writers=2), Violation(message, (first, second), damage), figures)
 
 

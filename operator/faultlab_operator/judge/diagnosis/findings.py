@@ -155,13 +155,13 @@ def _pick_errors(errors: Sequence[LoggedError], fatal: list[LoggedError]) -> lis
     if not errors:
         return fatal
     best = errors[0]
-    lasting = next((error for error in errors if error.timing == "persists"), best)
+    persistent = next((error for error in errors if error.timing == "persists"), best)
     for crash in fatal:
         if crash.frame:
-            lasting = next((error for error in errors if error.frame == crash.frame), lasting)
-    if lasting is best:
+            persistent = next((error for error in errors if error.frame == crash.frame), persistent)
+    if persistent is best:
         return [best]
-    return [best, lasting] if best.frame and not lasting.frame else [lasting, best]
+    return [best, persistent] if best.frame and not persistent.frame else [persistent, best]
 
 
 def _pick_response(

@@ -33,14 +33,14 @@ class Period(NamedTuple):
 
     def samples(self, field: str) -> list[tuple[RunEvent, dict[str, float]]]:
         """Returns the period's samples that have this field, oldest first. Raises Unmeasurable."""
-        found = [
+        matching = [
             (event, sample.counters)
             for event, sample in with_facts(self.events, StatusSample)
             if self.start_ns <= (event.time_ns or 0) < self.end_ns and field in sample.counters
         ]
-        if not found:
+        if not matching:
             raise Unmeasurable(f"no member reported {field} in this period")
-        return found
+        return matching
 
 
 class OverPeriod(NamedTuple):

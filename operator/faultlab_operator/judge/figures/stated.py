@@ -86,15 +86,15 @@ class Stated(NamedTuple):
     def _when(self) -> str:
         faults = [fault.name for fault in self.run.faults]
         all_of_them = "the faults" if len(faults) > 1 else "the fault"
-        known = {
+        phrases = {
             "before": f"before {all_of_them}" if faults else "under load",
             "warmUp": "during the warm-up",
             "fault": f"during {all_of_them}" if self.is_whole else "during one of the faults",
             "after": f"after {all_of_them}" if faults else "in the end",
             "settle": "in the end",
         }
-        if self.period in known:
-            return known[self.period]
+        if self.period in phrases:
+            return phrases[self.period]
         if len(faults) == 1:
             return "during the fault"
         position = next(

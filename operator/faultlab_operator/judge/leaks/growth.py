@@ -80,11 +80,11 @@ class UsageComparison:
                 self._add(container)
 
     def is_new(self, container: ContainerUsage) -> bool:
-        """Whether the container started after the first fault began."""
+        """Returns whether the container started after the first fault began."""
         return container.first_seen_ns >= self.onset_ns
 
     def has_final_samples(self, container: ContainerUsage, count: int = LEVEL_SAMPLES) -> bool:
-        """Whether the container has `count` samples since the heal, and a recent one among them."""
+        """Returns whether the container has `count` samples since the heal, including a recent one."""
         samples = container.samples[-count:]
         if len(samples) < count or samples[0].time_ns < self.healed_ns:
             return False
@@ -107,7 +107,7 @@ class UsageComparison:
         return growths
 
     def needs_more_time(self) -> bool:
-        """Whether a running container lacks samples or is above its tolerance and may still drain."""
+        """Returns whether a running container lacks samples, or exceeds its tolerance and may drain."""
         may_await_samples = self.end_ns - self.healed_ns < MAX_SAMPLE_WAIT_NS
         for container in self.containers:
             if container.state != "running":

@@ -126,11 +126,11 @@ def check_durability(
     results = map_keys(
         partial(_kept, quiet_from, lag_ns, omitted, moments), operations, "looking for lost writes", view
     )
-    gone: list[Operation] = []
+    lost: list[Operation] = []
     covered: list[Covered] = []
     tested: set[Moment] = set()
     for result in results:
-        gone += result.gone
+        lost += result.gone
         covered += result.covered
         tested |= result.tested
     if view and any(stretch.reads for stretch in view.omitted):
@@ -138,7 +138,7 @@ def check_durability(
         tested = set(moments)
     return Kept(
         sum(result.judged for result in results),
-        sorted(gone, key=lambda write: (end_of(write), write.index)),
+        sorted(lost, key=lambda write: (end_of(write), write.index)),
         sum(result.uncounted for result in results),
         sum(result.unread for result in results),
         sorted(covered, key=lambda miss: (end_of(miss.write), miss.write.index)),
@@ -169,7 +169,7 @@ def _kept(
     """
     judged = uncounted = unread = checked = 0
     is_complete = True
-    gone: list[Operation] = []
+    lost: list[Operation] = []
     stale: list[StaleRead] = []
     missed: list[StaleRead] = []
     tested: set[Moment] = set()
@@ -189,13 +189,13 @@ def _kept(
         visible = bisect_left(key.acknowledged, float(latest.start - lag_ns), key=end_of)
         judged += visible + omitted[latest.key]
         missing = key.gone(key.acknowledged[:visible], last)
-        gone += missing.writes
+        lost += missing.writes
         uncounted += missing.uncounted
         is_complete &= missing.is_complete and visible == len(key.acknowledged)
-    covered = _covered(missed, gone, operations)
+    covered = _covered(missed, lost, operations)
     is_complete &= not (unread or covered)
     summary = summary_of_staleness(checked, sorted(stale, key=_read_order))
-    return Kept(judged, gone, uncounted, unread, covered, frozenset(tested), is_complete, summary)
+    return Kept(judged, lost, uncounted, unread, covered, frozenset(tested), is_complete, summary)
 
 
 def _tested(key: Key, reads: Sequence[Operation], moments: Sequence[Moment]) -> list[Moment]:
@@ -220,11 +220,13 @@ def _covered(
         if operation.outcome == "ok":
             by_member = last_success_ns.setdefault(operation.key, {})
             by_member[operation.last_member] = max(operation.start, by_member.get(operation.last_member, 0))
-    known = {write.index for write in gone}
+    lost_indexes = {write.index for write in gone}
     by_index: dict[int, Covered] = {}
     for read, write in sorted(missed, key=_read_order):
         later = {member for member, at in last_success_ns[read.key].items() if at >= read.start}
-        if write.index not in known and not (write.index in by_index and by_index[write.index].conclusive):
+        if write.index not in lost_indexes and not (
+            write.index in by_index and by_index[write.index].conclusive
+        ):
             by_index[write.index] = Covered(write, read, conclusive=later == {read.last_member})
     return list(by_index.values())
 

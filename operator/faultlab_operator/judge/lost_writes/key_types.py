@@ -147,8 +147,8 @@ class _Register:
 
     def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
         written_ns = max(map(self._since, reads))
-        gone = [write for write in writes if write.start > written_ns]
-        return Gone(gone, is_complete=len(writes) - len(gone) <= 1)
+        missing = [write for write in writes if write.start > written_ns]
+        return Gone(missing, is_complete=len(writes) - len(missing) <= 1)
 
     def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
         # A member's last read of a value misses all that its earlier reads of that value miss.

@@ -121,11 +121,11 @@ def kept_by(ending: Ending, final_reads: FinalReads | None, tested: Iterable[Mom
 
     `tested` are the loss points at which the store had something to lose.
     """
-    kept = Kept(ending.acknowledged, [], 0, 0, tested=frozenset(tested))
+    result = Kept(ending.acknowledged, [], 0, 0, tested=frozenset(tested))
     if final_reads is None:
-        return kept._replace(judged=0, undecided=_NO_FINAL_READS)
+        return result._replace(judged=0, undecided=_NO_FINAL_READS)
     if not ending.answering:
-        return kept._replace(
+        return result._replace(
             judged=0, undecided=f"no member answered the final reads to the end: {MORE_TIME}"
         )
     missing = sorted(ending.missing, key=lambda write: (end_of(write), write.index))
@@ -146,11 +146,11 @@ def kept_by(ending: Ending, final_reads: FinalReads | None, tested: Iterable[Mom
         undecided = (
             f"the final reads did not reach {counted(ending.unread, 'acknowledged write')}: {MORE_TIME}"
         )
-    gone = proven[excused:]
-    is_complete = len(gone) == len(missing) and not (ending.disputed or ending.unread)
+    lost = proven[excused:]
+    is_complete = len(lost) == len(missing) and not (ending.disputed or ending.unread)
     skipped = {} if ending.is_catching_up else ending.skipped
-    return kept._replace(
-        gone=gone, is_complete=is_complete, undecided=undecided, excused=excused, skipped=skipped
+    return result._replace(
+        gone=lost, is_complete=is_complete, undecided=undecided, excused=excused, skipped=skipped
     )
 
 
@@ -178,13 +178,15 @@ def confirmed(kept: Kept, operations: Sequence[Operation], final_reads: FinalRea
         return kept._replace(gone=[], undecided=_NO_FINAL_READS)
     if not kept.gone:
         return kept
-    answers = last_answers(operations, final_reads)
-    read_keys, gone = {read.key for read in answers}, {write.index for write in kept.gone}
+    last_reads = last_answers(operations, final_reads)
+    read_keys, lost_indexes = {read.key for read in last_reads}, {write.index for write in kept.gone}
     missing = [write for write in kept.gone if write.key in read_keys]
-    still_there = (op for op in operations if op.is_write and op.outcome == "ok" and op.index not in gone)
+    still_there = (
+        op for op in operations if op.is_write and op.outcome == "ok" and op.index not in lost_indexes
+    )
     ending = Ending(
         kept.judged,
-        {read.last_member for read in answers},
+        {read.last_member for read in last_reads},
         missing,
         unread=len(kept.gone) - len(missing),
         latest_kept_ns=max((write.start for write in still_there), default=-math.inf),

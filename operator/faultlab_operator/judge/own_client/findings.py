@@ -27,8 +27,8 @@ def client_doubts(run: RecordedRun) -> Iterator[Reason]:
     if restart := next((problem for problem in problems if problem.what == "restart"), None):
         yield doubts.CLIENT_RESTARTED.about(why=restart.message)
     if write := run.contents.refuted:
-        why = "it returned False" if write.error == UNEQUAL else f"of {write.error}"
-        yield doubts.FAILED_WRITE_READ.about(f=write.f, time=seconds(write.start), why=why)
+        cause = "it returned False" if write.error == UNEQUAL else f"of {write.error}"
+        yield doubts.FAILED_WRITE_READ.about(f=write.f, time=seconds(write.start), why=cause)
     # An assertion may have rejected the responses, and then more time would not help.
     if final_reads is not None and not assertions and not last_answers(run.operations, final_reads):
         yield doubts.FINAL_READS_UNANSWERED.about()

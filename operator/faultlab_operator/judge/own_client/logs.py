@@ -51,8 +51,8 @@ def contents_of(
     }
     sends = [send for send in logs.sends.values() if send.outcome == "ok"]
     ending = Ending(len(sends), ()) if final_reads is None else _ending(sends, logs.polls, final_reads)
-    kept = kept_by(ending, final_reads, tested_by(min(map(end_of, sends), default=math.inf), moments))
-    return Contents(kept, len(logs.polls), violations, refuted)
+    durability = kept_by(ending, final_reads, tested_by(min(map(end_of, sends), default=math.inf), moments))
+    return Contents(durability, len(logs.polls), violations, refuted)
 
 
 def _brief(operation: Operation) -> Operation:
@@ -99,8 +99,8 @@ class _FinalPolls:
     def has(self, member: str | None, send: Operation) -> bool | None:
         """Returns whether the member has the sent message, or None if no poll shows either way."""
         covered = self._covered.get((member, send.key), ())
-        if seen := self._last_seen[member].get((send.key, send.value)):
-            at_ns, offset = seen
+        if sighting := self._last_seen[member].get((send.key, send.value)):
+            at_ns, offset = sighting
             return at_ns >= self._final_reads.last_part_ns or offset not in covered
         return False if send.result in covered else None
 
@@ -108,9 +108,9 @@ class _FinalPolls:
         self, member: str | None, lacking: Sequence[Operation], sends: Sequence[Operation]
     ) -> list[Operation]:
         """Returns the lacking sends that a member has skipped; none if it may still be catching up."""
-        seen = self._last_seen[member]
-        has_dropped_some = any((send.key, send.value) in seen for send in lacking)
-        if not seen or has_dropped_some:
+        messages = self._last_seen[member]
+        has_dropped_some = any((send.key, send.value) in messages for send in lacking)
+        if not messages or has_dropped_some:
             return []
         if not has_stopped_changing(self._changed_ns[member], self._last_poll_ns[member], self._final_reads):
             return []
@@ -129,15 +129,15 @@ def _ending(sends: Sequence[Operation], polls: Sequence[Operation], final_reads:
     latest_kept_ns, is_catching_up = -math.inf, False
     lacking: defaultdict[str | None, list[Operation]] = defaultdict(list)
     for send in (op for op in sends if end_of(op) < final_reads.began_ns):
-        answers = {final.has(member, send) for member in final.members}
-        if True in answers:
-            disputed += False in answers
-            for member in final.members if False in answers else ():
+        presence = {final.has(member, send) for member in final.members}
+        if True in presence:
+            disputed += False in presence
+            for member in final.members if False in presence else ():
                 if final.has(member, send) is False:
                     lacking[member].append(send)
             latest_kept_ns = send.start
             is_catching_up |= final.first_seen_ns[send.key, send.value] >= final_reads.last_part_ns
-        elif False in answers:
+        elif False in presence:
             missing.append(send)
         else:
             unread += 1

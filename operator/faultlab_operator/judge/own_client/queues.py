@@ -56,16 +56,16 @@ def contents_of(
     refuted = next((refused[dequeue.result] for dequeue in unexpected if dequeue.result in refused), None)
 
     ending, tested = _ending(operations, delivered_ns, final_reads, moments)
-    kept = kept_by(ending._replace(excuses=unknown), final_reads, tested)
-    during_outages = _during_outages(operations) if kept.excused and not kept.undecided else 0
-    if kept.excused > unknown - during_outages:
+    durability = kept_by(ending._replace(excuses=unknown), final_reads, tested)
+    during_outages = _during_outages(operations) if durability.excused and not durability.undecided else 0
+    if durability.excused > unknown - during_outages:
         undecided = (
-            f"the queue lacks {counted(kept.excused, 'acknowledged message')}, and nobody can tell whether "
-            f"the {counted(during_outages, 'dequeue')} that raised an error during an outage took any: "
-            "let the client's `open` connect, or `failed` recognise a refused connection"
+            f"the queue lacks {counted(durability.excused, 'acknowledged message')}, and nobody can tell "
+            f"whether the {counted(during_outages, 'dequeue')} that raised an error during an outage took "
+            "any: let the client's `open` connect, or `failed` recognise a refused connection"
         )
-        kept = kept._replace(undecided=undecided)
-    return Contents(kept, len(delivered_ns), violations, refuted)
+        durability = durability._replace(undecided=undecided)
+    return Contents(durability, len(delivered_ns), violations, refuted)
 
 
 def _during_outages(operations: Iterable[Operation]) -> int:
@@ -118,9 +118,9 @@ def _ending(
             continue
         latest_kept_ns = enqueue.start
         is_catching_up |= taken_ns >= final_reads.last_part_ns
-    answers = last_answers(operations, final_reads)
+    last_reads = last_answers(operations, final_reads)
     # Only an empty queue shows that a message is not there. If none is missing, any response will do.
-    answering = {read.last_member for read in answers if read.result is None or not missing}
+    answering = {read.last_member for read in last_reads if read.result is None or not missing}
     ending = Ending(
         acknowledged, answering, missing, is_catching_up=is_catching_up, latest_kept_ns=latest_kept_ns
     )

@@ -112,7 +112,7 @@ def contents_of(
     adds = _adds(operations, missing | missed | refuted, scan.spans)
     latest_kept_ns = _latest_kept_ns(operations, missing)
     ending = ending._replace(missing=[adds[value] for value in missing], latest_kept_ns=latest_kept_ns)
-    kept = kept_by(ending, final_reads, tested_by(scan.first_acknowledged_ns, moments))
+    durability = kept_by(ending, final_reads, tested_by(scan.first_acknowledged_ns, moments))
 
     violations: dict[str, Found] = {}
     if first_unexpected:
@@ -123,7 +123,9 @@ def contents_of(
         message = f"{_said(repeating_read)} has {repeating_read.result['repeated'][0][0]} more than once"
         violations[DUPLICATES] = Found(len(scan.repeated), message, (_brief(repeating_read),))
     first_refuted = adds[next(iter(refuted))] if refuted else None
-    return Contents(kept._replace(staleness=_staleness(scan, adds)), scan.reads, violations, first_refuted)
+    return Contents(
+        durability._replace(staleness=_staleness(scan, adds)), scan.reads, violations, first_refuted
+    )
 
 
 def _said(read: Operation) -> str:

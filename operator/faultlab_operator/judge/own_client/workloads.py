@@ -27,10 +27,10 @@ def contents_of(
     if workload in COLLECTIONS:
         return COLLECTIONS[workload](operations, final_reads, moments)
     # The final reads wait for copies that lag, so no write is too recent for them.
-    kept = confirmed(check_durability(operations, 0, list(moments.values())), operations, final_reads)
+    durability = confirmed(check_durability(operations, 0, list(moments.values())), operations, final_reads)
     if final_reads is not None:
-        kept = _compare_members(kept, operations, final_reads)
-    return Contents(kept, refuted=_refuted(operations))
+        durability = _compare_members(durability, operations, final_reads)
+    return Contents(durability, refuted=_refuted(operations))
 
 
 def _compare_members(kept: Kept, operations: Sequence[Operation], final_reads: FinalReads) -> Kept:

@@ -151,8 +151,8 @@ class ServiceAccount:
             sentences.append("These answers were good, but later than requestTimeout or their own timeout.")
         elif _is_unhealthy(tally):
             error = f' The first error was "{printable(tally.first_error)}".' if tally.first_error else ""
-            what = "The load was broken" if self._steady.users.broken() else "The service was unhealthy"
-            sentences.append(f"{what} without any fault.{error}")
+            problem = "The load was broken" if self._steady.users.broken() else "The service was unhealthy"
+            sentences.append(f"{problem} without any fault.{error}")
         return sentences
 
     def _chapters(self) -> Iterator[_Chapter]:

@@ -170,10 +170,10 @@ def measure(figure: str, tally: Tally) -> tuple[float | None, str]:
         latency_ns = tally.percentile_ns(LATENCIES[figure])
         if latency_ns is None:
             return None, ""
-        what = (
+        subject = (
             f"{'p99' if figure == 'p99' else 'the median'} of {counted(len(tally.latencies_ns), 'request')}"
         )
-        return latency_ns / NS_PER_MS, f"{what} was {duration(latency_ns)}"
+        return latency_ns / NS_PER_MS, f"{subject} was {duration(latency_ns)}"
     if tally.error_rate is None or tally.availability is None:
         return None, ""
     problems = f": {describe_problems(tally.problems)}" if tally.failed else ""

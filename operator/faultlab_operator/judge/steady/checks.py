@@ -311,16 +311,17 @@ class SteadyState:
             advice = "use a longer settle, and a shape that lasts as long"
             raise Unmeasurable(f"{describe_recovery(last)}, and then the load ended: {advice}")
         if not last.lasted or last.requests_since < FEWEST:
-            held = duration(last.period.length_ns - last.after_ns)
+            healthy_for = duration(last.period.length_ns - last.after_ns)
             raise Unmeasurable(
-                f"the service was well for the last {held} and {counted(last.requests_since, 'request')}; "
+                f"the service was well for the last {healthy_for} and "
+                f"{counted(last.requests_since, 'request')}; "
                 f"{duration(SHORTEST_HOLD_NS)} and {FEWEST} are needed: use a longer settle, or more users"
             )
         if cut_short := [
             candidate for candidate in self.recoveries if candidate.symptom and not candidate.lasted
         ]:
-            what = describe_recovery(cut_short[0])
-            raise Unmeasurable(f"{what}, and then the next fault began: leave more time between the faults")
+            clause = describe_recovery(cut_short[0])
+            raise Unmeasurable(f"{clause}, and then the next fault began: leave more time between the faults")
         # Until the time for recovering is over, users may still wait.
         window = last.period.windows[0]
         due = Window(min(window.start_ns + round(limit_ns), window.end_ns - SHORTEST_HOLD_NS), window.end_ns)

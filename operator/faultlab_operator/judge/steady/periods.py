@@ -131,8 +131,8 @@ class Timeline:
 
 def in_words(period: str) -> str:
     """Returns a phrase for a period's name, such as `during the fault`."""
-    known = {"before": "before the fault", "fault": "during the fault", "after": "after the fault"}
-    return known.get(period, f"during {period}")
+    phrases = {"before": "before the fault", "fault": "during the fault", "after": "after the fault"}
+    return phrases.get(period, f"during {period}")
 
 
 def _next_tenth(time_ns: int) -> int:

@@ -68,8 +68,8 @@ def _ready_endpoints(
         return CheckRecord(READY_ENDPOINTS, "fail", 0, 0.0, f"{clause}; {expected}", damage=damage)
     unknown_ns = endpoints.unknown_ns(windows)
     if fewest is None or unknown_ns > UNSEEN_NS:
-        why = f": {record.endpoints.error}" if record.endpoints and record.endpoints.error else ""
-        message = f"the Service's endpoints were not recorded for {duration(unknown_ns)} {when}{why}"
+        cause = f": {record.endpoints.error}" if record.endpoints and record.endpoints.error else ""
+        message = f"the Service's endpoints were not recorded for {duration(unknown_ns)} {when}{cause}"
         return CheckRecord(READY_ENDPOINTS, "unknown", 0, 0.0, message)
     clause = f"{subject} at least {counted(fewest, 'ready endpoint')} {when}"
     return CheckRecord(READY_ENDPOINTS, "pass", 0, 0.0, f"{clause}; {expected}", held=clause)

@@ -45,12 +45,12 @@ def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> st
         users.add(request.user)
     ends_ns.sort()
     for name, replacement in replacements.items():
-        for what, time_ns in _moments(record, replacement):
+        for stage, time_ns in _moments(record, replacement):
             near = bisect_left(starts_ns, time_ns + NEAR_NS) - bisect_right(ends_ns, time_ns - NEAR_NS)
             if near < FEWEST_NEAR:
                 return (
                     f"the load made only {counted(near, 'request')} within {duration(NEAR_NS)} of when "
-                    f"{what}, and {FEWEST_NEAR} are needed: use more users"
+                    f"{stage}, and {FEWEST_NEAR} are needed: use more users"
                 )
         if not is_measured(record, name) and (spared := _too_few_users(record, replacement, len(users))):
             return spared

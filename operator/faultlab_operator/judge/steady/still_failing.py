@@ -39,7 +39,7 @@ class FailingEndpoint(NamedTuple):
     """The number of failures since its last success, not counting those during a fault."""
     last: Request
     problems: str
-    """The kinds of these failures, in words."""
+    """A description of the kinds of these failures."""
 
 
 @dataclass(slots=True)

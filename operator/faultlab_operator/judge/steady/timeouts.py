@@ -63,8 +63,11 @@ class LateAnswers:
         self._late[path] += 1
         if is_good and operation.completed is not None:
             request = request._replace(end_ns=operation.completed)
-        known, late = self._by_path.get(path), Late(path, request, is_good)
-        if known is None or (is_good, request.latency_ns) > (known.was_answered, known.longest.latency_ns):
+        previous, late = self._by_path.get(path), Late(path, request, is_good)
+        if previous is None or (is_good, request.latency_ns) > (
+            previous.was_answered,
+            previous.longest.latency_ns,
+        ):
             self._by_path[path] = late
 
     def explain(self, endpoint: str) -> bool:

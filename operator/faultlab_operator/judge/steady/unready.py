@@ -48,5 +48,5 @@ def _rules_out_a_pass(record: RunRecord, container: Unready) -> bool:
 
 
 def _describe(each: Unready) -> str:
-    what = _WHAT[each.state].format(code=each.exit_code)
-    return f"{each.pod} was not Ready again at the end: its container {each.container} {what}"
+    state = _WHAT[each.state].format(code=each.exit_code)
+    return f"{each.pod} was not Ready again at the end: its container {each.container} {state}"

@@ -68,11 +68,11 @@ class Users:
 
     def may_have_left(self, window: Window) -> bool:
         """Returns whether a shape took users away by the window's end, or a class ended in the window."""
-        gone = (
+        ended = (
             user_class for user_class in self._report.classes if user_class.stopped and not user_class.running
         )
         return self.were_dismissed(window.end_ns) or any(
-            window.holds(user_class.last_end_ns or 0) for user_class in gone
+            window.holds(user_class.last_end_ns or 0) for user_class in ended
         )
 
     def broken(self) -> list[Reason]:
@@ -144,11 +144,11 @@ class Users:
         return [self._describe(raised) for raised in _by_line(exceptions)[:MOST_TOLD]]
 
     def _describe(self, raised: ExceptionRecord) -> str:
-        what = describe_exception(raised.type, raised.file, raised.line, raised.message)
+        text = describe_exception(raised.type, raised.file, raised.line, raised.message)
         counts = self.counts
         if raised.deaths and counts is not None:
-            return f"{raised.deaths:,} of {counted(counts.started, 'user')} died of {what}"
-        return f"{what} ({times(raised.count)})"
+            return f"{raised.deaths:,} of {counted(counts.started, 'user')} died of {text}"
+        return f"{text} ({times(raised.count)})"
 
     def _reported_at_end(self) -> Iterator[Reason]:
         """Yields what went wrong when the load ended, outside every period.
@@ -157,8 +157,8 @@ class Users:
         """
         report = self._report
         for requests in report.failed_at_end[:MOST_TOLD]:
-            what = f"{printable(requests.endpoint)} failed {times(requests.count)}"
-            yield doubts.REPORTED_AT_END.about(what=f"that {what} ({printable(requests.error)})")
+            text = f"{printable(requests.endpoint)} failed {times(requests.count)}"
+            yield doubts.REPORTED_AT_END.about(what=f"that {text} ({printable(requests.error)})")
         for raised in self._most_frequent([exception for exception in report.exceptions if exception.at_end]):
             yield doubts.REPORTED_AT_END.about(what=f"an exception: {raised}")
         if report.exit_code:

@@ -67,12 +67,12 @@ class Leadership:
             return ""
         new = self.elected[0]
         if self.old is None:
-            what = f"became {self.title}"
+            action = f"became {self.title}"
         elif self.old.leader == new.leader:
-            what = f"became {self.title} again"
+            action = f"became {self.title} again"
         else:
-            what = f"took over from {self.old.leader} as {self.title}"
-        return f"{new.leader} {what} {self._since_start(new.start_ns)}"
+            action = f"took over from {self.old.leader} as {self.title}"
+        return f"{new.leader} {action} {self._since_start(new.start_ns)}"
 
     def during(self) -> Iterator[Sentence]:
         start_ns, end_ns, old = self.window.start_ns, self.window.end_ns, self.old
@@ -108,8 +108,8 @@ class Leadership:
         elif leader is not None:
             learned: dict[str, int] = {}
             for event in self.events:
-                known = event.type == "LeaderKnown" and event.leader == leader.leader
-                if known and event.time_ns is not None and healed_ns <= event.time_ns < self.until_ns:
+                is_known = event.type == "LeaderKnown" and event.leader == leader.leader
+                if is_known and event.time_ns is not None and healed_ns <= event.time_ns < self.until_ns:
                     learned.setdefault(str(event.subject), event.time_ns)
             if learned:
                 last_ns = max(learned.values())
@@ -140,8 +140,8 @@ class Leadership:
 
     def _situation(self) -> Iterator[str]:
         reachability, old, groups = self.reachability, self.old, self.reachability.groups()
-        what = "every decision" if self.decides_by_majority else "electing a leader"
-        total, needed = len(reachability.voters), f"{what} needs a majority of {reachability.quorum}"
+        subject = "every decision" if self.decides_by_majority else "electing a leader"
+        total, needed = len(reachability.voters), f"{subject} needs a majority of {reachability.quorum}"
         if not self._needs_majority:
             if old is not None and not self.elected and self._is_disabled(old):
                 yield f"{old.leader} was the {self.title}."

@@ -244,9 +244,9 @@ def _writes_during(
         return _outage(run, gap), gap.length_ns
     if not any(op.is_write and op.outcome == "ok" for op in invoked_within(lasting, window)):
         return None, 0
-    kept = " that were not lost" if run.gone else ""
+    caveat = " that were not lost" if run.gone else ""
     which = "Some writes" if some_failed else "Writes"
-    text = f"{which} kept succeeding: the longest gap between two{kept} was {duration(gap.length_ns)}."
+    text = f"{which} kept succeeding: the longest gap between two{caveat} was {duration(gap.length_ns)}."
     return Sentence(window.end_ns, text), 0
 
 

@@ -41,8 +41,8 @@ def describe_succession(
     if replacement.refused and replacement.removed:
         was_only_delayed = {pod.name for pod in replacement.removed}.issuperset(_refused(replacement))
         time_ns = min(history_ns(record, refusal.refused_at) for refusal in replacement.refused)
-        what = "delayed an eviction" if was_only_delayed else "refused an eviction to the end"
-        yield Sentence(max(time_ns, window.start_ns), f"T{_budgets(replacement)[1:]} {what}.")
+        action = "delayed an eviction" if was_only_delayed else "refused an eviction to the end"
+        yield Sentence(max(time_ns, window.start_ns), f"T{_budgets(replacement)[1:]} {action}.")
     if gone := {pod: history_ns(record, pod.gone_at) for pod in replacement.removed if pod.gone_at}:
         time_ns = max(gone.values())
         yield Sentence(time_ns, f"By {seconds(time_ns)}, {_were(list(gone))} gone.")

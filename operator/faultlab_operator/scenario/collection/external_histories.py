@@ -46,9 +46,9 @@ class Writers:
                 if pod not in self._hurry:
                     self._hurry[pod] = contextlib.ExitStack()
                     self._hurry[pod].enter_context(hub.hurried(self._namespace, hub_name_of(pod)))
-        known = as_one(seen_by(hub, self._namespace, pods))
+        merged_status = as_one(seen_by(hub, self._namespace, pods))
         failed = f"{', '.join(sorted(self._ended))} ended, and the history with it" if self._ended else ""
-        return LoadSeen(exists=True, status=known, failed=failed)
+        return LoadSeen(exists=True, status=merged_status, failed=failed)
 
     async def finish(self) -> None:
         """Tells all writers to finish. Raises MemberUnreachable."""
@@ -89,7 +89,7 @@ class Writers:
                 pod_path.unlink(missing_ok=True)
 
     async def _save_locust_files(self, directory: Path) -> None:
-        """A run has one set of these files. With several dashboards, they are the first system's."""
+        """Saves the Locust files of the first system with a dashboard, since a run has only one set."""
         cache = self._services.cache
         for dashboard in list_dashboards(cache):
             system = dashboard.system

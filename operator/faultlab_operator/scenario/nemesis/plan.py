@@ -54,7 +54,7 @@ def planned_faults(spec: ScenarioSpec, seed: int, left_out: Collection[str] = ()
 
 def _draw(nemesis: Nemesis, seed: int, left_out: Collection[str]) -> Iterator[Drawn]:
     """Yields the nemesis's faults from a shuffled deck, so that each occurs once before any occurs twice."""
-    rng, known = random.Random(seed if nemesis.seed is None else nemesis.seed), catalog()
+    rng, drawable = random.Random(seed if nemesis.seed is None else nemesis.seed), catalog()
     bounds, total_ms, deck = sorted(nemesis.interval_ms), 0, list[str]()
     others = itertools.cycle([name for name in nemesis.faults if name not in left_out])
     while total_ms < nemesis.duration.ms:
@@ -62,7 +62,7 @@ def _draw(nemesis: Nemesis, seed: int, left_out: Collection[str]) -> Iterator[Dr
         name, rest_ms, duration_ms = deck.pop(), rng.randint(*bounds), rng.randint(*bounds)
         if name in left_out:
             name = next(others, name)
-        yield Drawn(known[name][0], name, rest_ms, duration_ms, rng.randrange(2**32))
+        yield Drawn(drawable[name][0], name, rest_ms, duration_ms, rng.randrange(2**32))
         total_ms += rest_ms + duration_ms
 
 
