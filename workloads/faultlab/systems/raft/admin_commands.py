@@ -35,7 +35,7 @@ def proof_of(cluster: str, key: bytes) -> str:
 
 
 class AdminCommands:
-    """A member's admin commands. A non-leader answers 409 and names the leader."""
+    """A member's admin commands. A non-leader replies 409 and names the leader."""
 
     def __init__(self, config: RaftConfig, node: RaftNode) -> None:
         self._node = node

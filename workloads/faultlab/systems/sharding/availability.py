@@ -1,4 +1,4 @@
-"""Why a shard cannot be served, for error replies and for a node's status."""
+"""Explains why a shard cannot be served, for error replies and for a node's status."""
 
 from faultlab.runtime.resp.encoder import error_line
 from faultlab.systems.raft.core.quorum import majority
@@ -8,18 +8,19 @@ from .placement.shard_map import DIRECTORY, GroupId
 
 
 def why_unavailable(maps: Maps, group: GroupId | None) -> str:
-    """Why this node finds no leader of `group`; with None, why it has no map."""
+    """Returns why this node finds no leader of `group`, or if `group` is None why it has no map."""
     if group is None:
         return f"this node has no shard map yet: {_quorum_problem(maps, DIRECTORY) or 'it is starting'}"
     return _quorum_problem(maps, group) or f"{_label(maps, group)} has no leader at the moment"
 
 
 def unavailable_error(maps: Maps, group: GroupId | None) -> str:
-    """`why_unavailable` as an error reply."""
+    """Returns `explain_unavailable` as a NOTLEADER error reply."""
     return error_line(f"NOTLEADER {why_unavailable(maps, group)}; nothing happened, try again")
 
 
 def _quorum_problem(maps: Maps, group: GroupId) -> str | None:
+    """Returns a sentence if too many of the group's nodes are unreachable for a majority, or else None."""
     members, unreachable = maps.members_of(group), maps.unreachable(group)
     needed = majority(len(members))
     if not unreachable or len(members) - len(unreachable) >= needed:

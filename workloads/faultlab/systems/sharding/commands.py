@@ -1,8 +1,8 @@
 """The commands of a ShardedStore: the key commands of a RaftCluster, and some of its own.
 
-Without transactions and sessions, which would rest on the log of one shard, while keys pass from one to
-another. What concerns one key is prepared as in a RaftCluster; what may concern several shards is
-`CrossShardCommand`, and goes to router/scatter_gather.py.
+There are no transactions or sessions, because these would depend on one shard's log while keys move between
+shards. A command for one key is prepared as in a RaftCluster. A command that may concern several shards
+becomes a `CrossShardCommand`, and goes to router/scatter_gather.py.
 """
 
 from collections.abc import Callable, Mapping
@@ -39,7 +39,7 @@ _Prepare = Callable[[list[bytes]], Prepared]
 
 
 def prepare(spec: CommandSpec, args: list[bytes], _user: str = "") -> Prepared:
-    """Checks a request whose arity is right, and encodes it; an error line for one that is no good."""
+    """Validates and encodes a request with the right arity; returns an error reply if it is invalid."""
     return _PREPARE[spec.name](args)
 
 
@@ -49,7 +49,7 @@ def confine(command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
 
 
 def _cross_shard(prepare_it: _Prepare, alone: int = 0) -> _Prepare:
-    """Marks a command as cross-shard unless it has `alone` words, and so a single key."""
+    """Wraps a `prepare` function so that it marks commands as cross-shard, unless they have a single key."""
 
     def run(args: list[bytes]) -> Prepared:
         count = len(args)
@@ -85,7 +85,7 @@ def _prepare_range(args: list[bytes]) -> Prepared:
 
 
 def _prepare_numbers(args: list[bytes]) -> Prepared:
-    """COUNT and SUM."""
+    """Prepares COUNT or SUM."""
     name, *bounds = args
     stats = len(bounds) % 2 == 1 and bounds[-1].upper() == b"STATS"
     if stats:
@@ -156,7 +156,7 @@ _OWN = (
 )
 
 _ALONE = {"MGET": 2, "MSET": 3, "DEL": 2, "UNLINK": 2, "EXISTS": 2, "DBSIZE": 0, "KEYS": 0, "SCAN": 0}
-"""Cross-shard commands, with the argument count at which they have a single key."""
+"""The cross-shard commands, each with the request length at which it has a single key; 0 if it never has."""
 _SUMMARIES = {
     "MGET": "The values of several keys; those of different shards are read one after another.",
     "MSET": "Sets several keys, atomically only within each shard: some may succeed while others fail.",
@@ -171,12 +171,12 @@ COMMANDS: Mapping[str, CommandSpec] = MappingProxyType(
         **{spec.name: spec for spec, _ in _OWN},
     }
 )
-"""By upper-case name."""
+"""All commands, by upper-case name."""
 
 _PREPARE: Mapping[str, _Prepare] = {
     **{
         name: _cross_shard(command.prepare, _ALONE[name]) if name in _ALONE else command.prepare
         for name, command in table.COMMANDS.items()
     },
-    **{spec.name: prepare_it for spec, prepare_it in _OWN},
+    **{spec.name: prepare_command for spec, prepare_command in _OWN},
 }

@@ -15,16 +15,16 @@ from faultlab.systems.sharding.router.keys import all_keys
 from faultlab.systems.sharding.store.shard_store import CLOSED, ELSEWHERE
 
 MAX_WAITING = 16_384
-"""Further requests are refused at once, to come again."""
+"""The limit on waiting requests. Further requests get a retryable error immediately."""
 MAX_TICKS = 5
-"""The longest that a request waits; then it gets a retryable error."""
+"""The longest wait of a request, after which it gets a retryable error."""
 
 
 class CutoverPause:
     """Holds one group's requests for moving keys until the cutover ends."""
 
     def __init__(self, concerns: Callable[[bytes], bool]) -> None:
-        """`concerns(key)`: whether it is on its way."""
+        """`is_moving(key)` returns whether a key is among those that move."""
         self._concerns = concerns
         self._waiting: list[Slot] = []
         self._gone: str | None = None
@@ -32,11 +32,11 @@ class CutoverPause:
 
     @property
     def passed(self) -> bool:
-        """Whether nobody waits here any more, as the keys are elsewhere."""
+        """Whether the target has taken over, so that requests are redirected instead of held."""
         return self._gone is not None
 
     def holds(self, command: bytes, slot: Slot) -> bool:
-        """Whether a request has to wait; then its slot is notified when the pause ends."""
+        """Holds, redirects or refuses a request if it has a moving key; returns whether it did."""
         if command[0] == COVERED or not any(map(self._concerns, all_keys(command))):
             return False
         if self._gone is not None or len(self._waiting) >= MAX_WAITING:
@@ -46,16 +46,16 @@ class CutoverPause:
         return True
 
     def gone(self, to: GroupId) -> None:
-        """The takeover command is on its way to the target."""
+        """Redirects all waiting and future requests, now that the takeover command has been sent to `to`."""
         self._gone = f"{ELSEWHERE}{to}"
         self._resolve_waiting(self._gone)
 
     def over(self) -> None:
-        """Releases all waiting requests."""
+        """Releases all waiting requests with a retryable error."""
         self._resolve_waiting(CLOSED)
 
     def tick(self) -> None:
-        """Time has passed."""
+        """Advances one tick, and releases the waiting requests every MAX_TICKS ticks."""
         self._ticks += 1
         if self._ticks % MAX_TICKS == 0:
             self._resolve_waiting(CLOSED)

@@ -21,7 +21,7 @@ log = logging.getLogger("faultlab.sharding")
 
 
 class EventEmitter:
-    """One node's events."""
+    """Records one node's events for `/events`, and logs the important ones."""
 
     def __init__(self, node: str, clock: Clock, incarnation: str) -> None:
         """`incarnation` distinguishes this process from others of the same node."""
@@ -62,21 +62,21 @@ class EventEmitter:
 def emit_handover(
     emitter: EventEmitter, move: int, group: GroupId, shard: ShardId, places: Intervals, *, owned: bool
 ) -> None:
-    """A group that this node leads has begun, or ceased, to own places."""
+    """Emits the event that a group led by this node has started or stopped owning `ranges`."""
     pieces = tuple((start.hex(), None if end is None else end.hex()) for start, end in places)
     handover = Handover(move, group, shard, pieces)
     detail = msgspec.json.encode(handover).decode()
-    does = "begins to own" if owned else "ceases to own"
-    what = f"{len(pieces)} part{'s' * (len(pieces) != 1)} of the keys"
-    message = f"says that group {group} {does} {what}"
+    verb = "begins to own" if owned else "ceases to own"
+    amount = f"{len(pieces)} part{'s' * (len(pieces) != 1)} of the keys"
+    message = f"says that group {group} {verb} {amount}"
     emitter.emit("Took" if owned else "Gave", message, "detail", index=move, detail=detail, facts=handover)
 
 
 def directory_watch(emitter: EventEmitter, tick_s: float) -> EventReporter:
     """Returns the reporter for the directory, which emits all the events of a RaftCluster."""
-    watch = EventReporter(emitter.node, emitter.clock, tick_s, emitter.incarnation)
-    watch.events = emitter.events
-    return watch
+    reporter = EventReporter(emitter.node, emitter.clock, tick_s, emitter.incarnation)
+    reporter.events = emitter.events
+    return reporter
 
 
 class GroupWatch(EventReporter):

@@ -1,4 +1,4 @@
-"""One node of a ShardedStore as a process: its parts put together, its ports, its disk and its clock."""
+"""Runs one node of a ShardedStore as a process, with real ports, a real disk and a real clock."""
 
 import asyncio
 import logging
@@ -53,7 +53,7 @@ _POLL_S = 0.01
 
 
 class ShardMember(MemberShell):
-    """A node from its configuration, and the admin port's `Observed`."""
+    """A node's process. Serves as the admin port's `Observed`."""
 
     def __init__(self, config: ShardsConfig, member: str, listen: str) -> None:
         """Raises ConfigError, or a StorageError when the data directory cannot be used."""
@@ -103,7 +103,7 @@ class ShardMember(MemberShell):
             on_learned=lambda peer, uuid: self._node.learned(peer, uuid),
             clocks=start_clocks(member, self.events) if config.logical_clocks else None,
         )
-        under = NodeHost(
+        host = NodeHost(
             self._log,
             loop,
             clock,
@@ -114,7 +114,7 @@ class ShardMember(MemberShell):
             version_of=versions.get,
             on_superseded=lambda: self._retire(f"another disk has replaced this one of {member}"),
         )
-        self._node = ShardNode(config, member, under, emitter, _exit_broken)
+        self._node = ShardNode(config, member, host, emitter, _exit_broken)
         self.actions: Mapping[str, Action] = AdminCommands(
             self._node.controller,
             self._node.maps,
@@ -124,7 +124,7 @@ class ShardMember(MemberShell):
         self.proof = None if key is None else proof_of(config.cluster, key)
         self._node.enable_hot_key_rules()
         scatter_gather = ScatterGather(member, self._node.router, self._node.maps, loop)
-        plain, by_map = (
+        client_server, cluster_server = (
             RespServer(
                 endpoint(scatter_gather, self._info),
                 software="faultlab-shards",
@@ -135,19 +135,19 @@ class ShardMember(MemberShell):
         )
         tick_s = config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
         ticker = Ticker(tick_s, TICKS_PER_HEARTBEAT, self._node.ticks)
-        servers = {self._address.client_port: plain, map_port(self._address): by_map}
+        servers = {self._address.client_port: client_server, map_port(self._address): cluster_server}
         super().__init__(log, self._address, listen, Components(self._transport, servers, ticker, self._disk))
 
     async def hand_over(self) -> None:
         """Transfers the leadership of all groups that this node leads."""
-        led = [member.node for member in self._node.groups.values() if member.leads]
-        for node in led:
+        leaders = [member.node for member in self._node.groups.values() if member.leads]
+        for node in leaders:
             try:
                 node.changes.hand_over()
             except RaftError:
                 continue
         for _ in range(int(_HAND_OVER_S / _POLL_S)):
-            if not any(node.core.role == "leader" for node in led):
+            if not any(node.core.role == "leader" for node in leaders):
                 return
             await asyncio.sleep(_POLL_S)
 
@@ -161,12 +161,15 @@ class ShardMember(MemberShell):
             self._log.abandon()
 
     def _refused(self, message: str) -> None:
+        """Retires this disk after a peer refused it, unless it is a replacement that the peer is too old to
+        accept.
+        """
         if not disks.is_replacement(self._log.uuid):
             self._retire(message)
         log.warning("a peer runs an older version; this node can rejoin once all nodes are upgraded")
 
     def _retire(self, reason: str) -> NoReturn:
-        """Ends the process at once, because it runs under ids whose votes this disk does not hold."""
+        """Prepares a replacement and exits, because the node runs under ids whose votes this disk lacks."""
         try:
             disks.begin_replacement(RealFiles(), Path(self._config.data_dir), self._address.name)
         except OSError as error:
@@ -199,5 +202,5 @@ class ShardMember(MemberShell):
 
 
 def _exit_broken(error: BaseException) -> NoReturn:
-    """A state machine that has failed half-way must not answer anybody again."""
+    """Exits the process, because a state machine that failed halfway must not serve again."""
     end_broken(log, error, EXIT_DATA if isinstance(error, StorageError) else EXIT_BROKEN)

@@ -71,7 +71,7 @@ class NodeHost(NamedTuple):
     """Returns the CPU time of the process, in seconds."""
     core_settings: Callable[[CoreConfig], CoreConfig] = lambda config: config
     group_settings: Callable[[RaftConfig], RaftConfig] = lambda config: config
-    """This hook and the next let the simulator use other sizes than a real process."""
+    """Like `core_settings`, lets the simulator use other sizes than a real process."""
     pace: Pace = Pace()
     version_of: Callable[[str], int | None] = lambda _node: NODE_VERSION
     """Returns the version that a node has announced (versions.py)."""
@@ -80,7 +80,7 @@ class NodeHost(NamedTuple):
 
 
 class _Callback:
-    """A slot that calls back."""
+    """A reply slot that passes its result to a callback."""
 
     __slots__ = ("_call",)
 
@@ -104,7 +104,7 @@ class ShardNode:
         emitter: EventEmitter,
         on_broken: Callable[[BaseException], None],
     ) -> None:
-        """Raises StorageError, or BadState, for a disk that does not hold what it must."""
+        """Starts the groups in the node's log. Raises StorageError or BadState if its data is damaged."""
         self._config, self._name, self._under, self._emitter = config, name, under, emitter
         self._space = space_of(config.partitioning)
         self._rule = rule_named(config.break_rule)
@@ -162,27 +162,27 @@ class ShardNode:
             self._run_group(group)
 
     def now_s(self) -> float:
-        """On the clock by which loads are kept."""
+        """Returns the current time on the clock that timestamps the load samples."""
         return self._under.timer.time()
 
     @property
     def leads_directory(self) -> bool:
-        """Whether this node directs the store."""
+        """Whether this node is the directory's leader."""
         directory = self.groups.get(DIRECTORY)
         return directory is not None and directory.leads
 
     def submit(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> None:
-        """A client's command on one key, or on keys of one shard."""
+        """Routes a client's command for one key, or for several keys of one shard."""
         self.router.submit(kind, command, key, slot)
 
     def ask(self, group: GroupId, kind: Kind, command: bytes, reply: Callable[[Result], None]) -> None:
-        """A command of the store itself for one of its groups."""
+        """Sends a command of the store itself to one of its groups, and calls `reply` with the result."""
         self.router.ask(group, kind, command, _Callback(reply))
 
     # Inputs from peers and timers; matches Node in sim/hardware/machine.py.
 
     def received(self, peer: str, channel: int, payload: bytes) -> None:
-        """A frame from `peer`; raises ProtocolError."""
+        """Handles a frame from `peer`; raises ProtocolError if it is malformed."""
         if channel == GROUPS_CHANNEL:
             for group, data in read_parts(payload):
                 self._deliver(peer, group, data)
@@ -194,6 +194,7 @@ class ShardNode:
             self.router.received(peer, channel, payload)
 
     def _deliver(self, peer: str, group: GroupId, data: bytes) -> None:
+        """Passes one payload of a multiplexed frame to its group's member, or to the rejoin manager."""
         sender, to = peer, self._name
         if group == CONTROL:
             self.rejoin.received(peer, data)
@@ -207,22 +208,22 @@ class ShardNode:
             member.node.received(sender, RAFT_CHANNEL, data)
 
     def disconnected(self, peer: str) -> None:
-        """The link to `peer` is down, and what was sent last may be lost."""
+        """Fails the requests forwarded to `peer`, because the link to it is down and they may be lost."""
         self.router.lost(peer)
 
     def process_ended(self, peer: str) -> None:
-        """The process of `peer` is gone, most likely."""
+        """Lets the groups that `peer` led campaign early, because its process has probably exited."""
         for member in list(self.groups.values()):
             leader = member.node.core.leader
             if leader is not None and name_of(leader) == peer:
                 member.node.process_ended(leader)
 
     def learned(self, peer: str, uuid: str) -> None:
-        """`peer` was met with this data: to be remembered."""
+        """Stores the uuid of the disk that `peer` presented."""
         self.rejoin.remember(peer, uuid)
 
     def ticks(self, count: int) -> None:
-        """Time has passed."""
+        """Advances all groups, moves and the directory's controller by `count` ticks."""
         if self._stopped:
             return
         for group, member in list(self.groups.items()):
@@ -245,9 +246,9 @@ class ShardNode:
             self.maps.ask_around([self._under.rng.choice([*self._under.peers.links, self._name])])
 
     def stop(self) -> None:
-        """Answers all pending requests with their known outcome."""
+        """Stops the node, and fails all pending requests."""
         self._stopped = True
-        self.router.stop()  # first: what is refused from now on is not tried again
+        self.router.stop()  # First, so that requests refused from now on are not retried.
         # Cleared first, or requests that are retried at once would wait again.
         pauses, self.service.pauses = self.service.pauses, {}
         for pause in pauses.values():
@@ -262,6 +263,8 @@ class ShardNode:
         ).take
 
     def _tick_pauses(self) -> None:
+        """Advances the cutover pauses, and ends those whose group is no longer in a cutover led by
+        this node."""
         for group, pause in list(self.service.pauses.items()):
             member = self.groups.get(group)
             if member is None or not member.leads or not _is_closed(member.store):
@@ -291,7 +294,7 @@ class ShardNode:
             self.rebalancer.advance(self._under.timer.time(), current)
 
     def _follow(self, new: ShardMap) -> None:
-        """The map has changed: who the others are, and which groups this node is a member of."""
+        """Updates the peers, and starts and ends groups, so that they match a new map."""
         self._under.peers.update_peers(
             {
                 name: (node.address.host, node.address.peer_port)
@@ -303,14 +306,14 @@ class ShardNode:
             if self.rejoin.superseded:
                 self._under.on_superseded()
             return
-        wanted = new.groups_of(self._name)
+        desired_groups = new.groups_of(self._name)
         if self._name in self._config.directory:
-            wanted[DIRECTORY] = self._config.directory
+            desired_groups[DIRECTORY] = self._config.directory
         for group, founding in self._under.log.groups.items():
-            if group not in wanted and group != DIRECTORY and founding.version < new.version:
-                # Writes that are under way are refused by its log, definitely: let them come to that.
+            if group not in desired_groups and group != DIRECTORY and founding.version < new.version:
+                # Keep the group for a while, so that its log can give pending writes a definite refusal.
                 self._under.timer.call_later(_GRACE_S, self._end_group, group)
-        for group, members in wanted.items():
+        for group, members in desired_groups.items():
             if group not in self.groups and new.version >= self._under.log.version:
                 self._under.log.found(group, self.rejoin.founding(new, group, members))
                 self._run_group(group)
@@ -318,17 +321,21 @@ class ShardNode:
                     self.groups[group].node.core.hurry()
         if self.leads_directory:
             self.controller.emit_changes(new)
-        for shard, where in new.shards.items():
-            member = self.groups.get(where.group)
+        for shard, placement in new.shards.items():
+            member = self.groups.get(placement.group)
             if member is not None:
-                member.prefer(where.nodes[0])
+                member.prefer(placement.nodes[0])
                 member.shard = shard
 
     def _report_load(self) -> None:
         """Sends this node's load sample to the directory's leader."""
         now_s = self._under.timer.time()
-        led = {m.shard: len(m.store) for m in self.groups.values() if m.leads and m.shard is not None}
-        sample = self.meter.sample(now_s, led, self._under.cpu_s())
+        key_counts = {
+            member.shard: len(member.store)
+            for member in self.groups.values()
+            if member.leads and member.shard is not None
+        }
+        sample = self.meter.sample(now_s, key_counts, self._under.cpu_s())
         if self.leads_directory:
             self.loads.take(now_s, sample)
             return
@@ -348,11 +355,12 @@ class ShardNode:
         self.loads.take(self._under.timer.time(), sample)
 
     def _run_group(self, group: GroupId) -> None:
+        """Starts this node's member of a group, and for a shard also its mover."""
         if group == DIRECTORY:
-            watch = directory_watch(self._emitter, self._tick_s)
+            reporter = directory_watch(self._emitter, self._tick_s)
             state = KeyValueStore()
             state.log_version = FIRST_LOG_VERSION
-            self.groups[group] = GroupMember(group, self._shared, state, watch)
+            self.groups[group] = GroupMember(group, self._shared, state, reporter)
             return
         store = ShardStore(
             self._space, partial(self._owns, group), rule=self._rule, knows=lambda: self.maps.version
@@ -363,8 +371,8 @@ class ShardNode:
             lambda command, reply: self.ask(group, Kind.WRITE, command, reply),
             lambda other, command, reply: self.ask(other, Kind.WRITE, command, reply),
             self._chunk_problem,
-            lambda move, why: self._emitter.emit(
-                "MoveBlocked", f"cannot finish move {move}: {why}", index=move
+            lambda move, reason: self._emitter.emit(
+                "MoveBlocked", f"cannot finish move {move}: {reason}", index=move
             ),
         )
         self._movers[group] = Mover(
@@ -378,6 +386,7 @@ class ShardNode:
         )
 
     def _chunk_problem(self, group: GroupId) -> str | None:
+        """Returns why the group cannot be sent chunked steps, or None if it can."""
         nodes = self.maps.members_of(group)
         return version_problem(nodes, self._under.version_of) if nodes else "this node's map is out of date"
 
@@ -394,7 +403,7 @@ class ShardNode:
             emit_handover(self._emitter, move, group, shard, places, owned=owned)
 
     def _pause_at(self, group: GroupId, places: Intervals, target: GroupId | None) -> None:
-        """Pauses requests for places that a group led here hands over; with `target`, redirects them."""
+        """Holds requests for the ranges that a group led here hands over; with `target`, redirects them."""
         pause = self.service.pauses.get(group)
         if pause is None or (target is None and pause.passed):
             pause = self.service.pauses[group] = CutoverPause(key_filter(self._space, places))
@@ -402,6 +411,7 @@ class ShardNode:
             pause.gone(target)
 
     def _end_group(self, group: GroupId) -> None:
+        """Stops this node's member of a group, and deletes the group's data."""
         if self._stopped or group not in self._under.log.groups:
             return
         member = self.groups.pop(group, None)
@@ -412,6 +422,6 @@ class ShardNode:
 
 
 def _is_closed(store: KeyValueStore) -> bool:
-    """Whether places of the group are served by nobody."""
+    """Returns whether the store has closed ranges for a move, so that nobody serves them."""
     giving = store.ownership.giving if isinstance(store, ShardStore) else None
     return giving is not None and giving.closed

@@ -1,8 +1,8 @@
 """Serves requests for a node's groups, limited to its capacity, and measures the load.
 
-A node with a capacity works as a server with a fixed service time: clients' operations wait in a queue, and
-what would wait for longer than LONGEST_QUEUE_S is refused at once. So a node that has too much to do shows it
-first by its latency and then by refusals, on a fast machine as on a slow one. Internal operations are exempt.
+A node with a capacity acts as a server with a fixed service time. Clients' operations wait in a queue, and
+one that would wait longer than MAX_QUEUE_S is refused immediately. So an overloaded node shows first higher
+latency and then refusals, on a fast machine just as on a slow one. Internal operations are exempt.
 """
 
 from collections import deque
@@ -42,19 +42,19 @@ class Service:
         self._seen: ShardMap | None = None
         self._book = RuleBook(())
         self._capacity: float | None = None
-        """By the latest map."""
+        """The node's capacity in the latest map, in operations per second; None means unlimited."""
         self._free_s = 0.0
-        """When all that was admitted has been served."""
+        """The time at which all admitted requests will have been served."""
         self._waiting: deque[tuple[float, Callable[[], None]]] = deque()
-        """Queued requests with their start times, covering at most LONGEST_QUEUE_S."""
+        """Queued requests with their start times, covering at most MAX_QUEUE_S."""
         self._at_once = True
-        """The fast path: no capacity limit, no queue and no rule to check."""
+        """Whether there is no capacity limit, no queue and no rule to check."""
 
     def serve(self, member: GroupMember, kind: Kind, command: bytes, slot: Slot, own: bool) -> None:
-        """Passes a request to one of this node's groups. `own` marks an internal request."""
+        """Passes a request to one of this node's groups, unless it must wait or be refused."""
         if own:
             if steps.is_beyond(command, self._maps.version):
-                # Else this leader, which serves well with the map that it has, would stop.
+                # Applying the step would stop this leader, which serves well with its current map.
                 self._maps.want_newer()
                 slot.resolve(OLD_MAP, None, None)
             else:
@@ -79,7 +79,8 @@ class Service:
         elif command.startswith(IF_KNOWN) and not self._is_in_log(store, first_key(plain(command))):
             slot.resolve(OLD_MAP, None, None)
         elif command.startswith(IF_KNOWN):
-            # Asked by a node, and just when this one has too much to do.
+            # Another node's check for a rule skips the queue, since it comes just when this node is
+            # overloaded.
             self._start(member, kind, command, slot)
         else:
             self._admit(partial(self._start, member, kind, command, slot), slot)
@@ -91,21 +92,23 @@ class Service:
         return isinstance(store, ShardStore) and store.ownership.map_version >= since
 
     def serve_known(self, command: bytes, key: bytes, result: Result, slot: Slot) -> None:
-        """Answers a client's read with what is known here already."""
+        """Replies to a client's read with a cached result, which counts against the capacity like
+        any read."""
 
-        def answer() -> None:
+        def reply() -> None:
             current = self._maps.current
             if current is not None and self._meter.is_due():
                 size = len(command) + (len(result) if isinstance(result, bytes) else 0)
                 self._meter.record(self._maps.shard_of(key), key, current.space.place(key), True, size)
             slot.resolve(result, None, None)
 
-        self._admit(answer, slot)
+        self._admit(reply, slot)
 
     def _start(self, member: GroupMember, kind: Kind, command: bytes, slot: Slot) -> None:
+        """Measures an admitted request, and submits it to its group."""
         command = plain(command)
         if command[0] == COVERED:
-            # It has no key, and so no part in what is hot.
+            # A covered read has no key, so it does not count towards any hot spot.
             read = uncover(command)
             member.node.submit(kind, read.command, CoveredSlot(read, member.store, slot))
             return
@@ -124,34 +127,34 @@ class Service:
         self._at_once = self._capacity is None and not self._waiting and not self._book
 
     def _admit(self, start: Callable[[], None], slot: Slot) -> None:
-        """Starts it when it is its turn, or refuses."""
+        """Calls `start` when the node's capacity allows, or refuses the request if the queue is too long."""
         if self._capacity is None and not self._waiting:
             start()
             return
         now_s = self._timer.time()
-        turn_s = max(now_s, self._free_s)
-        if turn_s > now_s + LONGEST_QUEUE_S:
+        start_s = max(now_s, self._free_s)
+        if start_s > now_s + LONGEST_QUEUE_S:
             self._meter.refuse()
-            shown = f"{self._capacity:g} operations a second" if self._capacity else "a moment ago"
-            busy = f"BUSY {self._node} is at its capacity of {shown}; nothing happened, try again later"
+            capacity = f"{self._capacity:g} operations a second" if self._capacity else "a moment ago"
+            busy = f"BUSY {self._node} is at its capacity of {capacity}; nothing happened, try again later"
             slot.resolve(error_line(busy), None, None)
             return
-        self._free_s = turn_s + (1 / self._capacity if self._capacity else 0.0)
-        if turn_s <= now_s and not self._waiting:
+        self._free_s = start_s + (1 / self._capacity if self._capacity else 0.0)
+        if start_s <= now_s and not self._waiting:
             start()
             return
-        self._waiting.append((turn_s, start))
+        self._waiting.append((start_s, start))
         if len(self._waiting) == 1:
-            self._timer.call_later(turn_s - now_s, self._go_on)
+            self._timer.call_later(start_s - now_s, self._go_on)
 
     def _go_on(self) -> None:
-        """Serves those whose turn has come, in their order."""
+        """Starts the queued requests that are due, in order, and schedules itself for the next one."""
         waiting = self._waiting
         while waiting:
-            turn_s, start = waiting[0]
-            rest_s = turn_s - self._timer.time()
-            if rest_s > 0:
-                self._timer.call_later(rest_s, self._go_on)
+            start_s, start = waiting[0]
+            delay_s = start_s - self._timer.time()
+            if delay_s > 0:
+                self._timer.call_later(delay_s, self._go_on)
                 return
             # Dequeue it last, so that any requests it triggers queue up behind it.
             start()
@@ -159,13 +162,16 @@ class Service:
         self._update_fast_path()
 
     def _measure(self, member: GroupMember, kind: Kind, command: bytes) -> None:
-        """One in many: what it costs does not matter."""
+        """Records a sampled operation in the meter. Only few operations are sampled, so this may be slow."""
         store, shard = member.store, member.shard
         assert isinstance(store, ShardStore)
         name = first_key(command)
         size = len(command)
         if kind is Kind.READ:
             value = store.data.get(name)
-            size += 0 if value is None else len(value) if isinstance(value, bytes) else value.size
-        place = store.ownership.space.place(name)
-        self._meter.record(shard or 0, original(name), place, kind is Kind.READ, size)
+            if isinstance(value, bytes):
+                size += len(value)
+            elif value is not None:
+                size += value.size
+        token = store.ownership.space.place(name)
+        self._meter.record(shard or 0, original(name), token, kind is Kind.READ, size)

@@ -10,16 +10,20 @@ MAX_NODES = 32
 
 
 def check_config(config: ShardsConfig, member: str) -> PeerAddress:
-    """The address of the node `member`; raises ConfigError for settings that no node could run with."""
+    """Validates the configuration, and returns the address of the node `member`; raises ConfigError."""
     names = [node.address.name for node in config.settings.nodes]
     if not 1 <= len(names) <= MAX_NODES:
         raise ConfigError(f"settings.nodes: {len(names)} of them; a store has 1 to {MAX_NODES}")
     if member not in names:
         raise ConfigError(f"node {member!r} is not among settings.nodes ({', '.join(names)})")
-    strangers = sorted(set(config.directory) - set(names))
-    if strangers or len(config.directory) % 2 == 0:
-        wrong = f"{', '.join(strangers)} are not among the nodes" if strangers else "their number must be odd"
-        raise ConfigError(f"directory: {wrong}; name 1 or 3 of {', '.join(names)}")
+    unknown_names = sorted(set(config.directory) - set(names))
+    if unknown_names or len(config.directory) % 2 == 0:
+        problem = (
+            f"{', '.join(unknown_names)} are not among the nodes"
+            if unknown_names
+            else "their number must be odd"
+        )
+        raise ConfigError(f"directory: {problem}; name 1 or 3 of {', '.join(names)}")
     if not config.data_dir:
         raise ConfigError('dataDir is ""; name the directory that holds this node\'s log, such as /data')
     if config.heartbeat_interval_ms < 5 or config.election_timeout_ms < 2 * config.heartbeat_interval_ms:
@@ -35,7 +39,7 @@ def check_config(config: ShardsConfig, member: str) -> PeerAddress:
 
 
 def group_settings(config: ShardsConfig) -> RaftConfig:
-    """Returns the settings of a group's Raft node; its bounds are the group's share of the node's."""
+    """Returns the settings of a group's Raft node, with small limits because the groups share a process."""
     return RaftConfig(
         cluster=config.cluster,
         members=(),

@@ -12,7 +12,7 @@ from .placement.shard_map import DIRECTORY, ShardId, ShardMap
 
 
 def not_ready(node: ShardNode) -> str | None:
-    """Why a node cannot serve; None when it can."""
+    """Returns why the node cannot serve, or None if it can."""
     if (waiting := node.rejoin.waiting_for()) is not None:
         return waiting
     if node.maps.current is None:
@@ -25,12 +25,12 @@ def not_ready(node: ShardNode) -> str | None:
 
 
 def status_of(node: ShardNode, cluster: str, name: str, started_at: str) -> ShardsStatus:
-    """The document of `/status`."""
+    """Returns the document served at `/status`."""
     directory, current = node.groups.get(DIRECTORY), node.maps.current
     core = None if directory is None else directory.node.core
     leader = node.router.leader_of(DIRECTORY)
     reason = not_ready(node)
-    shown = ShardsStatus(
+    status = ShardsStatus(
         system="shards",
         member=name,
         version=__version__,
@@ -46,10 +46,10 @@ def status_of(node: ShardNode, cluster: str, name: str, started_at: str) -> Shar
         applied={str(member.group): member.store.applied_index for member in node.groups.values()},
     )
     if current is None:
-        return shown
+        return status
     now_s = node.now_s()
     return replace(
-        shown,
+        status,
         shards=_shards(current, node.loads, now_s),
         nodes=_nodes(current, node.loads, now_s),
         moves=tuple(
@@ -65,48 +65,52 @@ def status_of(node: ShardNode, cluster: str, name: str, started_at: str) -> Shar
 def _shards(current: ShardMap, loads: Loads, now_s: float) -> tuple[ShardStatus, ...]:
     rates, keys, leaders = loads.by_shard(now_s), loads.keys(now_s), loads.leaders(now_s)
     costs = loads.costs(now_s)
-    return tuple(
-        ShardStatus(
-            shard,
-            where.nodes,
-            leaders.get(shard),
-            places_in_words(current, shard),
-            round(rates.get(shard, 0.0), 1),
-            keys.get(shard, 0),
-            *(round(cost, 3) for cost in costs.get(shard, (0.0, 0.0))),
+    statuses: list[ShardStatus] = []
+    for shard, placement in sorted(current.shards.items()):
+        data_bytes, cpu = costs.get(shard, (0.0, 0.0))
+        statuses.append(
+            ShardStatus(
+                shard,
+                placement.nodes,
+                leaders.get(shard),
+                places_in_words(current, shard),
+                round(rates.get(shard, 0.0), 1),
+                keys.get(shard, 0),
+                round(data_bytes, 3),
+                round(cpu, 3),
+            )
         )
-        for shard, where in sorted(current.shards.items())
-    )
+    return tuple(statuses)
 
 
 def _nodes(current: ShardMap, loads: Loads, now_s: float) -> tuple[NodeStatus, ...]:
     samples = {sample.node: sample for sample in loads.samples(now_s)}
-    return tuple(
-        NodeStatus(
-            name,
-            sum(leader == name for leader in loads.leaders(now_s).values()),
-            sum(name in where.nodes for where in current.shards.values()),
-            round(samples[name].served, 1) if name in samples else 0.0,
-            round(samples[name].refused, 1) if name in samples else 0.0,
-            node.capacity,
-            node.leaving,
+    leaders = loads.leaders(now_s)
+    statuses: list[NodeStatus] = []
+    for name, node in current.nodes.items():
+        shards_led = sum(leader == name for leader in leaders.values())
+        shards_stored = sum(name in placement.nodes for placement in current.shards.values())
+        sample = samples.get(name)
+        served = 0.0 if sample is None else round(sample.served, 1)
+        refused = 0.0 if sample is None else round(sample.refused, 1)
+        statuses.append(
+            NodeStatus(name, shards_led, shards_stored, served, refused, node.capacity, node.leaving)
         )
-        for name, node in current.nodes.items()
-    )
+    return tuple(statuses)
 
 
 def places_in_words(current: ShardMap, shard: ShardId) -> str:
-    """`slots 0-1023`, or `keys from b to f`."""
-    places = current.places_of(shard)
+    """Describes the ranges that a shard owns, such as `slots 0-1023` or `b to before f`."""
+    ranges = current.places_of(shard)
     if current.space.kind == "keys":
         return ", ".join(
             f"{start.decode('utf-8', 'replace') or 'the first'} to"
             f" {'the last' if end is None else 'before ' + end.decode('utf-8', 'replace')}"
-            for start, end in places
+            for start, end in ranges
         )
-    ends = [
+    slot_ranges = [
         (int.from_bytes(start), (1 << 14 if end is None else int.from_bytes(end)) - 1)
-        for start, end in places
+        for start, end in ranges
     ]
-    shown = ", ".join(f"{first}-{last}" for first, last in ends[:4])
-    return f"slots {shown}" + (f" and {len(ends) - 4} more" if len(ends) > 4 else "")
+    text = ", ".join(f"{first}-{last}" for first, last in slot_ranges[:4])
+    return f"slots {text}" + (f" and {len(slot_ranges) - 4} more" if len(slot_ranges) > 4 else "")

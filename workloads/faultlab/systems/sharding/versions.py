@@ -6,13 +6,13 @@ Nodes of the first release announce nothing, which counts as 0.
 from collections.abc import Callable, Iterable
 
 NODE_VERSION = 1
-"""1: knows `Step.CHUNK` and `ShardMap.replacements`."""
+"""The format version of this node. Version 1 supports `Step.CHUNK` and `ShardMap.replacements`."""
 
 
 def version_problem(nodes: Iterable[str], version_of: Callable[[str], int | None]) -> str | None:
-    """Why the features of NODE_VERSION cannot be used with these nodes; None if they can.
+    """Returns why the features of NODE_VERSION cannot be used with these nodes, or None if they can.
 
-    `version_of(node)` is None for a node that this process has not been connected to.
+    `version_of(node)` returns None for a node that this process has never been connected to.
     """
     for node in nodes:
         version = version_of(node)

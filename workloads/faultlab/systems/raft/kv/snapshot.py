@@ -179,6 +179,7 @@ def _value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[Any]]:
 
 
 def _collection_frames(key: bytes, value: Collection) -> Iterator[list[Any]]:
+    """Yields the frames of one set, hash or sorted set, each of about SLICE_BYTES."""
     frame: list[Any] = [_COLLECTION, value.kind, key]
     size = 0
     for member, payload in value.items.items():
@@ -205,6 +206,7 @@ def _slices(items: list[bytes], first_bytes: int) -> list[list[bytes]]:
 
 
 def _session_frames(sessions: Sequence[Session]) -> Iterator[list[Any]]:
+    """Yields the frames of all sessions, each of about SLICE_BYTES."""
     frame: list[Any] = [_SESSIONS]
     size = 0
     for session in sessions:

@@ -260,6 +260,7 @@ class KeyValueStore:
                 self._watched.changed(key, self.applied_index)
 
     def _open_session(self, args: list[Any]) -> Result:
+        """Opens a session, and returns its id, which is the index of this entry."""
         _, ttl_ms, *user, stamp_ms = args
         self._advance(stamp_ms)
         self._sessions.open(self.applied_index, user[0] if user else "", ttl_ms)

@@ -102,6 +102,7 @@ class EventReporter:
             self.stride = max(self.stride // 2, MIN_STRIDE)
 
     def _add(self, kind: str, term: int, words: tuple[Weight, str] | None = None, **fields: Any) -> None:
+        """Adds an event with its kind's weight and message template, unless `override` gives others."""
         weight, template = words or _WORDS[kind]
         message = f"{self._member} {template.format(term=term, **fields)}"
         detail = fields.get("detail")

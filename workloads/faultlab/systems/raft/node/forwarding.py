@@ -198,6 +198,7 @@ class ForwardReceiver:
             replies.append((request_id, result, term, member))
 
     def _flush(self) -> None:
+        """Sends the queued replies to each peer."""
         for peer, replies in self._answers.items():
             link = self._links.get(peer)
             if link is not None:

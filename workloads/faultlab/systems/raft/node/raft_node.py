@@ -430,6 +430,7 @@ class RaftNode:
             self._lock_waiters.wake()
 
     def _send_after_sync(self, messages: list[Message]) -> None:
+        """Sends messages once all buffered data is synced. Drops them if too many are waiting already."""
         # The deliberate bug ackBeforeSync sends acknowledgements before their data is on disk.
         if self._early or not (self._must_sync or self._syncing):
             self._send(messages)

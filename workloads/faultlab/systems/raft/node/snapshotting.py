@@ -187,6 +187,7 @@ class Snapshotting:
                 self._verify_and_send(request)
 
     def _is_verified(self, meta: SnapshotMeta) -> bool:
+        """Returns whether this snapshot's file was verified within the last `_VERIFIED_FOR_S`."""
         if self._verified is None:
             return False
         index, at_s = self._verified
@@ -233,6 +234,7 @@ class Snapshotting:
             self._read_and_send(request)
 
     def _read_and_send(self, request: SnapshotChunkRequest) -> None:
+        """Reads a chunk in a disk job and sends it, unless its file is gone."""
         found: list[bytes] = []
 
         def read() -> None:
@@ -299,4 +301,4 @@ class Snapshotting:
 
 
 def _nothing() -> None:
-    """A callback that does nothing."""
+    """Serves as the callback of a disk job that needs none."""

@@ -110,6 +110,7 @@ class Client:
         self._send()
 
     def _send(self) -> None:
+        """Starts an attempt at the current request, and its timeout."""
         pool, request = self._pool, self._request
         assert request is not None
         self._tries += 1

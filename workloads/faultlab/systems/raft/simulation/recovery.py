@@ -67,6 +67,7 @@ class Recovery:
         return tuple(name for name in self._world.machines if name not in outside)
 
     def _poll(self) -> None:
+        """Stops the run once the cluster has recovered and all operations have started; else polls again."""
         # Recovering once is enough: a restart outside the core or a transfer may depose the leader again.
         self._done = self._done or self._recovered()
         if self._done and not self._pool.left:

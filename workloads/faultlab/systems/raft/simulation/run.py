@@ -117,6 +117,7 @@ class RaftRun:
         self.world.loop.after(self._options.election_ns, self._pool.start)
 
     def _recover(self) -> None:
+        """Ends the plan's faults, and runs the recovery phase."""
         self._faults.end_all()
         if self._options.rollout:
             # A member that was never restarted still runs the older version, and keeps the version gate

@@ -140,8 +140,8 @@ def member_directories(files: FileSystem, directory: Path) -> list[Path]:
     if names:
         contents = f"it holds {', '.join(names[:5])}{', ...' if len(names) > 5 else ''}"
     raise NothingHere(
-        f"{directory} is not a member's data directory: {contents}; expected an id's directory (`demo-0`) with "
-        "`wal` in it, or one that contains such directories"
+        f"{directory} is not a member's data directory: {contents}; expected an id's directory (`demo-0`) "
+        "with `wal` in it, or one that contains such directories"
     )
 
 
@@ -266,6 +266,7 @@ def _describe(group: Group) -> GroupReport:
 
 
 def _add_to_segment(report: WalReport, segment: Segment, group: GroupReport) -> None:
+    """Extends the report of the group's segment so that it covers this group."""
     if not report.segments or report.segments[-1].file != segment.path.name:
         report.segments.append(
             SegmentReport(segment.path.name, 0, segment.size, Range(group.number, group.number))

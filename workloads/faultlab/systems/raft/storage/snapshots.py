@@ -108,6 +108,7 @@ class SnapshotWriter:
         return self._file
 
     def _complete(self, meta: SnapshotMeta) -> None:
+        """Appends the footer, syncs the file, and durably renames it to its final name."""
         footer = msgspec.msgpack.encode(Footer(self._cluster, meta))
         file = self._opened()
         file.write_at(self.size, footer + _END.pack(len(footer), crc32c(footer), MAGIC))
@@ -147,6 +148,7 @@ class IncomingSnapshot:
         self._of = self._writer = None
 
     def _begin(self, meta: SnapshotMeta) -> None:
+        """Discards any unfinished file, and starts one for the snapshot `meta`."""
         if self._writer is not None:
             self._writer.discard()
         self._of = _identity(meta)

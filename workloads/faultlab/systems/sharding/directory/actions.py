@@ -17,11 +17,14 @@ from faultlab.systems.sharding.placement.plan import rebalance
 from faultlab.systems.sharding.placement.shard_map import ShardId, ShardMap
 
 MOST_MOVES = 3
-"""Under way at a time: more would take longer each, and leave less for clients."""
+"""More concurrent moves would each take longer, and leave less capacity for clients."""
 
 
 def act(old: ShardMap, action: Action, reason: str) -> ShardMap:
-    """The map with this begun, or done where it needs no copying. Raises NotNow."""
+    """Returns the next map, in which the action is done, or started if it has to copy data.
+
+    Raises ChangeRefused if the map does not allow the action.
+    """
     match action:
         case LeadElsewhere(shard, to):
             return changes.lead_elsewhere(old, shard, to)
@@ -40,18 +43,17 @@ def act(old: ShardMap, action: Action, reason: str) -> ShardMap:
 
 
 def needs_plan(shard_map: ShardMap) -> bool:
-    """Whether a node joins or leaves, and no move is under way."""
+    """Returns whether a node is joining or leaving, and no move is in progress."""
     return not shard_map.moves and any(node.leaving or not node.settled for node in shard_map.nodes.values())
 
 
 def next_by_plan(old: ShardMap, loads: Mapping[ShardId, float] | None) -> ShardMap:
-    """Returns the map with the moves that joining or leaving nodes require; the same map if there are
-    none."""
+    """Returns the map with the next steps for joining or leaving nodes; the same map if there are none."""
     if not needs_plan(old):
         return old
     leaving = [name for name, node in old.nodes.items() if node.leaving]
-    new = [name for name, node in old.nodes.items() if not node.settled and not node.leaving]
-    reason = f"draining {', '.join(leaving)}" if leaving else f"{', '.join(new)} has joined"
+    joining = [name for name, node in old.nodes.items() if not node.settled and not node.leaving]
+    reason = f"draining {', '.join(leaving)}" if leaving else f"{', '.join(joining)} has joined"
     steps = rebalance(old, loads)
     if not steps:
         return changes.settled(old)

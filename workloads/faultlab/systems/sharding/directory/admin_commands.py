@@ -12,7 +12,7 @@ from faultlab.systems.sharding.directory.controller import Controller
 from faultlab.systems.sharding.directory.maps import Maps
 from faultlab.systems.sharding.placement.shard_map import ShardMap
 
-if TYPE_CHECKING:  # not loaded: aiohttp takes its time
+if TYPE_CHECKING:  # Not imported at run time, because aiohttp is slow to load.
     from faultlab.runtime.admin import Action
 
 _POLL_S = 0.01
@@ -21,12 +21,12 @@ _T = TypeVar("_T")
 
 
 class AdminCommands:
-    """A node's admin commands. Any but the directory's leader answers 409 and names the leader."""
+    """A node's admin commands. Any node but the directory's leader replies 409 and names the leader."""
 
     def __init__(
         self, controller: Controller, maps: Maps, leads: Callable[[], bool], leader: Callable[[], str | None]
     ) -> None:
-        """`leads()`: whether this node leads the directory; `leader()`: who does."""
+        """`leads()` returns whether this node leads the directory, and `leader()` returns who does."""
         self._controller = controller
         self._maps = maps
         self._leads = leads
@@ -34,18 +34,23 @@ class AdminCommands:
         self.actions: Mapping[str, Action] = {"/settings": self.settings, "/moves": self.moves}
 
     async def settings(self, body: bytes) -> tuple[int, msgspec.Struct]:
-        """`POST /settings`: 200 once the store is so, 202 while it is on its way. Raises ValueError."""
-        wanted = _decode(body, StoreSettings)
+        """Handles `POST /settings`: 200 once the store matches the settings, and 202 until then.
+
+        Raises ValueError for an invalid request.
+        """
+        desired = _decode(body, StoreSettings)
         if not self._leads() or self._maps.current is None:
             return 409, SettingsReply(False, leader=self._leader())
-        await self._change(lambda old: changes.with_settings(old, wanted))
+        await self._change(lambda old: changes.with_settings(old, desired))
         current = self._maps.current
-        waiting_for = changes.missing(current, wanted)
+        waiting_for = changes.missing(current, desired)
         return (202 if waiting_for else 200), SettingsReply(waiting_for is None, waiting_for)
 
     async def moves(self, body: bytes) -> tuple[int, msgspec.Struct]:
-        """`POST /moves`: 200 with the number of the move that was begun, or cancelled; 409 where the map does
-        not allow it. Raises ValueError."""
+        """Handles `POST /moves`: 200 with the id of the started or cancelled move, or 409 if it is refused.
+
+        Raises ValueError for an invalid request.
+        """
         order = _decode(body, MoveOrder)
         if not self._leads() or self._maps.current is None:
             return 409, MoveReply(leader=self._leader())
@@ -59,7 +64,10 @@ class AdminCommands:
         return 200, MoveReply(order.move or current.last_move or None)
 
     async def _change(self, how: Callable[[ShardMap], ShardMap]) -> bool:
-        """Whether the map is as wanted; `how` gives the same map where nothing is to be changed."""
+        """Applies `change_map` to the current map, retrying on conflicts; returns whether that succeeded.
+
+        `change_map` returns its argument if nothing has to change.
+        """
         for _ in range(int(_TIMEOUT_S / _POLL_S)):
             old = self._maps.current
             assert old is not None

@@ -1,7 +1,7 @@
 """Changes to the shard map: each function returns the next version and leaves its input unchanged.
 
-A move is begun (the target's group is founded, if it is a new one), and then either done or given up. A group
-takes part in one at a time.
+A move is first begun, which creates the target's group if that is new. It is then either completed or
+aborted. A group takes part in one move at a time.
 """
 
 from collections.abc import Iterable
@@ -27,11 +27,11 @@ from ..placement.shard_map import (
 
 
 class NotNow(ValueError):
-    """The map does not allow that, or not at the moment; the message says why."""
+    """The map does not allow a change, or not at the moment. The message says why."""
 
 
 def next_version(old: ShardMap, **changes: object) -> ShardMap:
-    """The map with these fields changed."""
+    """Returns the map with these fields changed and its version incremented."""
     return replace(old, version=old.version + 1, **changes)
 
 
@@ -45,14 +45,14 @@ def begin_move(old: ShardMap, shard: ShardId, nodes: tuple[str, ...], reason: st
 
 
 def begin_split(old: ShardMap, shard: ShardId, at: bytes, nodes: tuple[str, ...], reason: str) -> ShardMap:
-    """Starts moving a shard's places from `at` onwards into a new shard."""
+    """Starts moving a shard's tokens from `at` onwards into a new shard."""
     _free(old, shard)
     _check_nodes(old, nodes)
     owned = old.places_of(shard)
-    places = intersection(owned, (Interval(at, None),))
-    if not places or places == owned:
+    ranges = intersection(owned, (Interval(at, None),))
+    if not ranges or ranges == owned:
         raise NotNow(f"shard {shard} cannot be split there: all that it owns lies on one side")
-    begun = _begin(old, "split", shard, old.last_shard + 1, nodes, places, reason)
+    begun = _begin(old, "split", shard, old.last_shard + 1, nodes, ranges, reason)
     return replace(begun, last_shard=old.last_shard + 1)
 
 
@@ -77,7 +77,7 @@ def begin_merge(old: ShardMap, shard: ShardId, into: ShardId, reason: str) -> Sh
 
 
 def cancel(old: ShardMap, move_id: int) -> ShardMap:
-    """Cancels a move, if that is still possible."""
+    """Marks a move as cancelled. It still completes if its target has already taken over."""
     if all(move.id != move_id for move in old.moves):
         raise NotNow(f"move {move_id} is not under way")
     moves = tuple(replace(move, cancelled=True) if move.id == move_id else move for move in old.moves)
@@ -85,7 +85,7 @@ def cancel(old: ShardMap, move_id: int) -> ShardMap:
 
 
 def done(old: ShardMap, move: Move) -> ShardMap:
-    """The target has the places: from this version on the map says so."""
+    """Returns the map in which the move is over and its target owns the ranges."""
     shards = dict(old.shards)
     regions = old.regions
     if move.kind == "move":
@@ -101,17 +101,17 @@ def done(old: ShardMap, move: Move) -> ShardMap:
 
 
 def given_up(old: ShardMap, move: Move) -> ShardMap:
-    """The source keeps the places."""
+    """Returns the map in which the move is over and its source keeps the ranges."""
     return next_version(old, moves=_without(old, move))
 
 
 def lead_elsewhere(old: ShardMap, shard: ShardId, to: str) -> ShardMap:
-    """Another of a shard's nodes is to lead it."""
-    here = old.shards[shard]
-    if to not in here.nodes:
-        raise NotNow(f"{to} has no replica of shard {shard}, which is on {', '.join(here.nodes)}")
-    nodes = (to, *(name for name in here.nodes if name != to))
-    return next_version(old, shards={**old.shards, shard: replace(here, nodes=nodes)})
+    """Makes `to`, which must have a replica, the shard's preferred leader."""
+    placement = old.shards[shard]
+    if to not in placement.nodes:
+        raise NotNow(f"{to} has no replica of shard {shard}, which is on {', '.join(placement.nodes)}")
+    nodes = (to, *(name for name in placement.nodes if name != to))
+    return next_version(old, shards={**old.shards, shard: replace(placement, nodes=nodes)})
 
 
 def set_readers(old: ShardMap, shards: Iterable[ShardId], readers: int) -> ShardMap:
@@ -133,18 +133,20 @@ def set_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
 
 
 def drop_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
-    """The rule ends."""
+    """Removes the rule of this type for these keys."""
     return next_version(old, rules=tuple(other for other in old.rules if not _same_keys(other, rule)))
 
 
 def with_settings(old: ShardMap, settings: StoreSettings) -> ShardMap:
-    """Applies new settings; returns the same map if nothing changes. Nodes that are left out are
-    leaving, and go once they have nothing."""
+    """Applies new settings; returns the same map if nothing changes.
+
+    A node that the settings omit is marked as leaving, and is removed once it has no shards.
+    """
     nodes: dict[str, Node] = {}
-    for wanted in settings.nodes:
-        name = wanted.address.name
-        before = old.nodes.get(name, Node(wanted.address))
-        nodes[name] = replace(before, address=wanted.address, capacity=wanted.capacity, leaving=False)
+    for desired in settings.nodes:
+        name = desired.address.name
+        existing = old.nodes.get(name, Node(desired.address))
+        nodes[name] = replace(existing, address=desired.address, capacity=desired.capacity, leaving=False)
     for name, node in old.nodes.items():
         if name not in nodes and old.groups_of(name):
             # A node that is re-added while draining gets its share again.
@@ -163,53 +165,53 @@ def _with_readers(old: ShardMap, readers: int) -> dict[ShardId, Shard]:
     """Sets the configured number of readers; shards keep extra ones that the mitigator added."""
     if readers == old.readers:
         return old.shards
-    return {
-        shard: replace(
-            where,
-            readers=min(
-                readers if where.readers <= old.readers else max(readers, where.readers), len(where.nodes) - 1
-            ),
-        )
-        for shard, where in old.shards.items()
-    }
+    shards: dict[ShardId, Shard] = {}
+    for shard, placement in old.shards.items():
+        has_extra_readers = placement.readers > old.readers
+        desired = max(readers, placement.readers) if has_extra_readers else readers
+        shards[shard] = replace(placement, readers=min(desired, len(placement.nodes) - 1))
+    return shards
 
 
 def missing(current: ShardMap, settings: StoreSettings) -> str | None:
-    """Describes how the store differs from its desired state; None once it matches."""
+    """Returns what the store is waiting for before it matches `settings`; None once it matches."""
     leaving = [name for name, node in current.nodes.items() if node.leaving]
     if leaving:
         return f"{', '.join(leaving)} to give away what {'it has' if len(leaving) == 1 else 'they have'}"
-    new = [name for name, node in current.nodes.items() if not node.settled]
-    if new:
-        return f"{', '.join(new)} to get a share of the shards"
+    joining = [name for name, node in current.nodes.items() if not node.settled]
+    if joining:
+        return f"{', '.join(joining)} to get a share of the shards"
     return None if with_settings(current, settings) is current else "the map to change"
 
 
 def ordered(old: ShardMap, order: MoveOrder) -> ShardMap:
-    """Applies a manual order to the map. Raises NotNow."""
+    """Applies a user's order to move, split, merge or cancel. Raises ChangeRefused."""
     reason = "ordered by hand"
     match order.do:
         case "cancel":
             return cancel(old, order.move)
         case "merge":
             return begin_merge(old, order.shard, order.into, reason)
-    here = old.shards.get(order.shard)
-    if here is None:
+    placement = old.shards.get(order.shard)
+    if placement is None:
         raise NotNow(f"there is no shard {order.shard}")
     if order.do == "move":
-        nodes = tuple(dict.fromkeys((*order.to, *here.nodes)))[: max(len(here.nodes), len(order.to))]
-        if set(nodes) == set(here.nodes):
+        nodes = tuple(dict.fromkeys((*order.to, *placement.nodes)))[
+            : max(len(placement.nodes), len(order.to))
+        ]
+        if set(nodes) == set(placement.nodes):
             return lead_elsewhere(old, order.shard, nodes[0])
         return begin_move(old, order.shard, nodes, reason)
     at = split_place(old, order.shard) if order.at is None else old.space.place(order.at.encode())
     if at is None:
         raise NotNow(f"shard {order.shard} owns only one slot or key, which cannot be split")
-    return begin_split(old, order.shard, at, order.to or here.nodes, reason)
+    return begin_split(old, order.shard, at, order.to or placement.nodes, reason)
 
 
 def settled(old: ShardMap) -> ShardMap:
-    """There is nothing left to move: every node has its share, and those that leave are gone. The same map
-    where that was so."""
+    """Marks all staying nodes as settled, and removes the drained ones; returns the same map if that is no
+    change.
+    """
     marked = settle(old)
     nodes = {name: node for name, node in marked.nodes.items() if not node.leaving or old.groups_of(name)}
     return old if nodes == old.nodes else next_version(marked, nodes=nodes)
@@ -217,7 +219,10 @@ def settled(old: ShardMap) -> ShardMap:
 
 def busy_groups(shard_map: ShardMap) -> frozenset[GroupId]:
     """Returns the groups that take part in a move."""
-    return frozenset(group for move in shard_map.moves for group in (move.source_group, move.target_group))
+    groups: set[GroupId] = set()
+    for move in shard_map.moves:
+        groups.update((move.source_group, move.target_group))
+    return frozenset(groups)
 
 
 def _begin(
@@ -247,16 +252,17 @@ def _begin(
 
 
 def _free(old: ShardMap, shard: ShardId) -> Shard:
-    """The shard, which must be there and take part in no move."""
-    here = old.shards.get(shard)
-    if here is None:
+    """Returns the shard's placement; raises ChangeRefused if it does not exist or takes part in a move."""
+    placement = old.shards.get(shard)
+    if placement is None:
         raise NotNow(f"there is no shard {shard}")
-    if here.group in busy_groups(old):
+    if placement.group in busy_groups(old):
         raise NotNow(f"shard {shard} is already part of a move: wait until it is over")
-    return here
+    return placement
 
 
 def _check_nodes(old: ShardMap, nodes: tuple[str, ...]) -> None:
+    """Raises ChangeRefused unless `nodes` are at least one, distinct, known and not leaving."""
     if not nodes or len(set(nodes)) != len(nodes):
         raise NotNow(f"{', '.join(nodes) or 'no nodes'}: name each node once, and at least one")
     for name in nodes:
@@ -271,5 +277,6 @@ def _without(old: ShardMap, move: Move) -> tuple[Move, ...]:
 
 
 def _same_keys(one: KeyRule, other: KeyRule) -> bool:
+    """Returns whether two rules have the same type and apply to the same key or prefix."""
     keys = [getattr(rule, "key", None) or getattr(rule, "prefix", None) for rule in (one, other)]
     return type(one) is type(other) and keys[0] == keys[1]

@@ -1,7 +1,8 @@
-"""Directs the store, on the node that leads the directory: founds shards and sees moves through.
+"""Runs on the directory's leader: creates the first map, initialises its shards and drives moves to their
+end.
 
-It has no durable state: the directory's next leader finds the pending moves in the map, queries the groups
-and resumes. The map changes by one compare-and-set at a time, which fences off former leaders.
+The controller has no durable state. The directory's next leader finds the pending moves in the map, queries
+the groups and resumes. The map changes by one compare-and-set at a time, which fences off former leaders.
 """
 
 from collections.abc import Callable
@@ -29,7 +30,7 @@ MAP_KEY = b"map"
 OTHER_CHANGE = "another change came first"
 
 Ask = Callable[[GroupId, Kind, bytes, Callable[[Result], None]], None]
-"""Sends a group a command; the result is an error line on failure or an unknown outcome."""
+"""Sends a command to a group. The callback gets an error reply on failure or if the outcome is unknown."""
 
 
 class Controller:
@@ -42,24 +43,24 @@ class Controller:
         self._emitter = emitter
         self._writing = False
         self._founded: set[GroupId] = set()
-        """Groups that are known to have their first places."""
+        """The groups that are known to have their initial ranges."""
         self._begun: set[int] = set()
-        """Moves that their sources are known to have begun."""
+        """The moves that are known to have begun at their source."""
         self._known: dict[GroupId, int] = {}
-        """By group: the version of the map that it requires, as far as this node has seen to it."""
+        """The minimum map version that this node has set in each group."""
         self._reported_version = 0
-        """The number of the latest move whose beginning was reported."""
+        """The id of the latest move whose start was reported."""
         self._asked: set[GroupId] = set()
-        """Those with a request in flight."""
+        """The groups with a request in flight."""
 
     def stop(self) -> None:
-        """Another node directs the store."""
+        """Forgets what it knows about the groups, because this node no longer leads the directory."""
         self._founded.clear()
         self._begun.clear()
         self._known.clear()
 
     def advance(self) -> None:
-        """Takes the next steps. For the directory's leader, whenever time passes."""
+        """Takes the next steps. The directory's leader calls this on every tick."""
         if self._writing:
             return
         current = self._maps.current
@@ -67,20 +68,20 @@ class Controller:
             self._begin()
             return
         self._found_shards(current)
-        unfounded = {where.group for where in current.shards.values()} - self._founded
+        unfounded = {placement.group for placement in current.shards.values()} - self._founded
         for move in current.moves:
-            # A group that had a part in a move before it got its first places would never get them.
+            # A group that took part in a move before it got its initial ranges would never get them.
             if unfounded.isdisjoint((move.source_group, move.target_group)):
                 self._see_through(move)
         self._make_known(current)
 
     @property
     def is_free(self) -> bool:
-        """Whether a change of the map may be asked for."""
+        """Whether no change of the map is being written, so that `change` would start one."""
         return not self._writing
 
     def emit_changes(self, new: ShardMap) -> None:
-        """The map has changed, and this node leads the directory."""
+        """Emits the events for a new version of the map. Call it only on the directory's leader."""
         self._emitter.emit("MapChanged", f"has version {new.version} of the map", "detail", index=new.version)
         for move in new.moves:
             if move.id > self._reported_version:
@@ -90,8 +91,11 @@ class Controller:
                 self._emitter.emit("MoveBegun", message, index=move.id, detail=move.kind, facts=facts)
 
     def change(self, new: ShardMap, on_done: Callable[[bool], None]) -> bool:
-        """Makes this the map; then `on_done(whether it is)`. False where another change is under way: ask
-        again."""
+        """Starts to replace the current map with `new`, and later calls `on_done` with whether that
+        succeeded.
+
+        Returns False, without calling `on_done`, if another change is being written. Try again later.
+        """
         if self._writing:
             return False
         old = self._maps.current
@@ -101,26 +105,29 @@ class Controller:
         return True
 
     def scatter(self, rule: Scattered, on_done: Callable[[str], None]) -> None:
-        """Sets the rule if none of its keys is there yet, as such a key could then be written in two places;
-        `on_done(why not)`, which is empty once the rule is set."""
+        """Adds a scatter rule, provided that none of its keys exists yet.
+
+        An existing key could otherwise be written in two locations. `on_done` is called with the reason for a
+        failure, or with "" once the rule is set.
+        """
         current = self._maps.current
         assert current is not None
         keys = (Interval(rule.first, behind_all(rule.prefix)),)
         groups = {
-            where.group
-            for shard, where in current.shards.items()
+            placement.group
+            for shard, placement in current.shards.items()
             if intersection(current.places_of(shard), keys)
         }
         if not groups.isdisjoint(changes.busy_groups(current)):
             on_done("their shard takes part in a move")
             return
-        answers: list[Result] = []
+        counts: list[Result] = []
 
         def answered(result: Result) -> None:
-            answers.append(result)
-            if len(answers) < len(groups):
+            counts.append(result)
+            if len(counts) < len(groups):
                 return
-            if any(answers):
+            if any(counts):
                 on_done("some of these keys are there already, or a shard did not answer")
             elif self._maps.current is not current or not self.change(
                 changes.set_rule(current, rule), lambda changed: on_done("" if changed else OTHER_CHANGE)
@@ -142,22 +149,23 @@ class Controller:
         self._write("SETNX", [encoded], encoded, lambda _: None)
 
     def _write(self, name: str, values: list[bytes], encoded: bytes, on_done: Callable[[bool], None]) -> None:
+        """Submits a CAS or SETNX of the map, and adopts and announces `encoded` if it succeeds."""
         command = prepare(COMMANDS[name], [name.encode(), MAP_KEY, *values], "")
         assert isinstance(command, bytes)
         self._writing = True
 
-        def written(result: Result) -> None:
+        def on_written(result: Result) -> None:
             self._writing = False
             if result == 1:
                 self._maps.take(encoded, spread=True)
             on_done(result == 1)
 
-        self._ask(DIRECTORY, Kind.WRITE, command, written)
+        self._ask(DIRECTORY, Kind.WRITE, command, on_written)
 
     def _found_shards(self, current: ShardMap) -> None:
-        """Gives each group of the first map its places. One that has had any does not take them again."""
-        for shard, where in current.shards.items():
-            group = where.group
+        """Gives each group of the first map its ranges. A group that has ever had ranges ignores this."""
+        for shard, placement in current.shards.items():
+            group = placement.group
             if group not in self._founded and group not in self._asked:
                 self._ask_once(
                     group, Kind.WRITE, steps.found(current.places_of(shard)), self._was_founded(group)
@@ -205,6 +213,7 @@ class Controller:
             self._ask_once(move.source_group, Kind.WRITE, command, answered)
 
     def _end(self, move: Move, how: Callable[[ShardMap, Move], ShardMap], event: str, what: str) -> None:
+        """Removes a finished move from the map with `change_map`, and then emits `event`."""
         current = self._maps.current
         if current is None or all(other.id != move.id for other in current.moves):
             return
@@ -220,6 +229,7 @@ class Controller:
         self.change(how(current, move), on_done)
 
     def _ask_once(self, group: GroupId, kind: Kind, command: bytes, then: Callable[[Result], None]) -> None:
+        """Sends a command to a group, unless the group already has a request in flight."""
         if group in self._asked:
             return
         self._asked.add(group)
@@ -232,7 +242,7 @@ class Controller:
 
 
 def describe(move: Move) -> str:
-    """Returns a human-readable description."""
+    """Returns a phrase such as "the move of shard 3 to demo-1, demo-2"."""
     match move.kind:
         case "move":
             return f"the move of shard {move.source} to {', '.join(move.nodes)}"

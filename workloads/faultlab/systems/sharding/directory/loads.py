@@ -33,15 +33,18 @@ class Loads:
         self._samples: dict[str, tuple[float, NodeSample]] = {}
 
     def take(self, now_s: float, sample: NodeSample) -> None:
-        """One has come."""
+        """Stores a node's latest sample."""
         self._samples[sample.node] = now_s, sample
 
     def samples(self, now_s: float) -> list[NodeSample]:
-        """Returns the recent samples."""
+        """Returns the samples that are younger than STALE_S."""
         return [sample for at_s, sample in self._samples.values() if now_s - at_s < STALE_S]
 
     def by_shard(self, now_s: float) -> dict[ShardId, float]:
-        """Operations per second, over all nodes. Groups that do not know their shard yet report shard 0."""
+        """Returns each shard's operations per second, summed over all nodes.
+
+        Leaves out shard 0, which is reported by groups that do not know their shard yet.
+        """
         rates: defaultdict[ShardId, float] = defaultdict(float)
         for _, shard in self._shards(now_s):
             if shard.shard:
@@ -49,7 +52,7 @@ class Loads:
         return dict(rates)
 
     def costs(self, now_s: float) -> dict[ShardId, tuple[float, float]]:
-        """Bytes a second, and the share of a core, over all nodes."""
+        """Returns each shard's (bytes per second, share of a core), summed over all nodes."""
         costs: defaultdict[ShardId, tuple[float, float]] = defaultdict(lambda: (0.0, 0.0))
         for _, shard in self._shards(now_s):
             data_bytes, cpu = costs[shard.shard]
@@ -57,7 +60,7 @@ class Loads:
         return dict(costs)
 
     def keys(self, now_s: float) -> dict[ShardId, int]:
-        """How many each shard holds, by its leader."""
+        """Returns each shard's number of keys, as reported by its leader."""
         return {shard.shard: shard.keys for _, shard in self._shards(now_s) if shard.led}
 
     def leaders(self, now_s: float) -> dict[ShardId, str]:
@@ -65,7 +68,7 @@ class Loads:
         return {shard.shard: node for node, shard in self._shards(now_s) if shard.led}
 
     def picture(self, now_s: float) -> LoadPicture:
-        """One column of the heat map."""
+        """Returns the current load of nodes and shards, which is one column of the heat map."""
         return LoadPicture(
             nodes={sample.node: round(sample.served, 1) for sample in self.samples(now_s)},
             shards={f"shard {shard}": round(rate, 1) for shard, rate in self.by_shard(now_s).items()},
@@ -73,19 +76,25 @@ class Loads:
         )
 
     def max_to_mean(self, now_s: float) -> float | None:
-        """The busiest node's load relative to the mean; None without load."""
+        """Returns the busiest node's load divided by the mean; None without load."""
         served = [sample.served for sample in self.samples(now_s)]
         return max(served) * len(served) / sum(served) if sum(served) > 0 else None
 
     def hot_keys(self, now_s: float, count: int = 8) -> tuple[KeyLoad, ...]:
-        """The hottest of the store, the hottest first."""
+        """Returns the store's `count` busiest keys with their share of all operations, busiest first."""
         total = sum(sample.served for sample in self.samples(now_s))
         rates: defaultdict[bytes, float] = defaultdict(float)
         for _, shard in self._shards(now_s):
             for key in shard.hot:
                 rates[key.key] += key.reads + key.writes
-        hottest = sorted(rates.items(), key=lambda each: -each[1])[:count]
-        return tuple(KeyLoad(key.decode("utf-8", "replace"), rate / total) for key, rate in hottest if total)
+        hottest = sorted(rates, key=lambda name: -rates[name])[:count]
+        if not total:
+            return ()
+        return tuple(KeyLoad(name.decode("utf-8", "replace"), rates[name] / total) for name in hottest)
 
     def _shards(self, now_s: float) -> list[tuple[str, ShardSample]]:
-        return [(sample.node, shard) for sample in self.samples(now_s) for shard in sample.shards]
+        """Returns every recent shard sample with the node that sent it."""
+        shards: list[tuple[str, ShardSample]] = []
+        for sample in self.samples(now_s):
+            shards += [(sample.node, shard) for shard in sample.shards]
+        return shards

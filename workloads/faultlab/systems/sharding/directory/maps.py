@@ -1,8 +1,8 @@
-"""A node's copy of the map, and how nodes tell each other of a newer one.
+"""A node's copy of the shard map, and the gossip by which nodes get newer versions.
 
-A frame on MAP_CHANNEL is a MessagePack array `[version, map]`; the map is empty where somebody only wants to
-know whether there is a later one. Members of the directory have the map from its log; the one that leads
-sends it to all when it changes.
+A frame on MAP_CHANNEL is a MessagePack array `[version, map]`. The map is empty if the sender only asks
+whether there is a later version. Members of the directory read the map from its log, and the directory's
+leader sends each new version to all nodes.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -33,12 +33,12 @@ def decode_map(data: bytes) -> ShardMap:
 
 
 class Maps:
-    """The latest map that a node knows."""
+    """The latest shard map that a node knows, with lookups in it."""
 
     def __init__(
         self, links: Mapping[str, Link], directory: tuple[str, ...], on_new: Callable[[ShardMap], None]
     ) -> None:
-        """`directory`: the names of its members. `on_new` is called with each later version."""
+        """`directory` names the directory's members. `on_new` is called with each newer map."""
         self._links = links
         self._directory = directory
         self._on_new = on_new
@@ -49,20 +49,20 @@ class Maps:
 
     @property
     def version(self) -> int:
-        """0 before there is any."""
+        """The version of the current map; 0 before there is one."""
         return 0 if self.current is None else self.current.version
 
     def group_of(self, key: bytes) -> GroupId | None:
-        """The group that holds a key; None where nobody knows yet."""
+        """Returns the group that owns a key; None if this node has no map yet."""
         current = self.current
         return None if current is None else current.shards[self._shard_of(key)].group
 
     def shard_of(self, key: bytes) -> ShardId:
-        """The shard of a key; 0 where there is no map yet."""
+        """Returns the shard that owns a key; 0 if this node has no map yet."""
         return self._shard_of(key)
 
     def members_of(self, group: GroupId) -> tuple[str, ...]:
-        """The nodes that have a member of it."""
+        """Returns the nodes of a group; empty if the map does not name the group."""
         if group == DIRECTORY:
             return self._directory
         current = self.current
@@ -74,20 +74,25 @@ class Maps:
         return next((move.nodes for move in current.moves if move.target_group == group), ())
 
     def unreachable(self, group: GroupId) -> list[str]:
-        """The group's other nodes to which this one has no connection."""
+        """Returns the group's other nodes to which this node has no connection."""
         links = self._links
         return [name for name in self.members_of(group) if name in links and not links[name].connected]
 
     def shard_of_group(self, group: GroupId) -> ShardId:
-        """Returns the shard that the group holds or will hold; 0 if the map does not name it."""
+        """Returns the shard that the group stores or will store; 0 if the map does not name the group."""
         current = self.current
         if current is None:
             return 0
-        held = next((shard for shard, where in current.shards.items() if where.group == group), None)
-        return held or next((move.target for move in current.moves if move.target_group == group), 0)
+        existing = next(
+            (shard for shard, placement in current.shards.items() if placement.group == group), None
+        )
+        return existing or next((move.target for move in current.moves if move.target_group == group), 0)
 
     def take(self, encoded: bytes, *, spread: bool = False) -> None:
-        """Handles a received map; with `spread`, announces a newer one to the peers. Raises MsgspecError."""
+        """Adopts an encoded map if it is newer, and with `broadcast` sends it to all peers.
+
+        Raises MsgspecError.
+        """
         if encoded == self._encoded:
             return
         new = decode_map(encoded)
@@ -101,15 +106,19 @@ class Maps:
         self._on_new(new)
 
     def want_newer(self) -> None:
-        """A request was refused because this map is out of date."""
+        """Notes that this map seems out of date, so that the next `gossip` asks the directory's members."""
         self._wanted = True
 
     def ask_around(self, peers: Iterable[str]) -> None:
-        """Periodically announces the local version to these peers; any with a newer map sends it."""
+        """Announces the local version, so that any recipient with a newer map sends it. Call it periodically.
+
+        The recipients are `peers`, or the directory's members after `mark_outdated`.
+        """
         self._send(self._directory if self._wanted else peers, (self.version, b""))
 
     def received(self, peer: str, payload: bytes) -> None:
-        """A frame from `peer`; raises ProtocolError."""
+        """Adopts the map in a frame from `peer`, or sends it a newer one; raises ProtocolError
+        if malformed."""
         try:
             version, encoded = _frames.decode(payload)
             if encoded:

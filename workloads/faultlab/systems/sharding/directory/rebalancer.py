@@ -22,7 +22,7 @@ from faultlab.systems.sharding.mitigator.contract import Decision, DropRule, Hot
 from faultlab.systems.sharding.placement.shard_map import Scattered, ShardMap
 
 Spot: TypeAlias = tuple[HotSpotKind, str]
-"""Its kind and where it is."""
+"""Identifies a hot spot by its kind and its label."""
 
 INTERVAL_S = 0.5
 """The interval between load evaluations."""
@@ -33,14 +33,14 @@ POPULAR_SHARE = 0.1
 
 
 class Planner(Protocol):
-    """The mitigator."""
+    """The part of `Mitigator` that the rebalancer uses."""
 
     settings: Mitigation
     readers: int
 
     @property
     def hot_spots(self) -> tuple[HotSpot, ...]:
-        """Returns the current hot spots."""
+        """The current hot spots."""
         ...
 
     def evaluate(self, now_s: float, shard_map: ShardMap, samples: Sequence[NodeSample]) -> list[Decision]:
@@ -58,7 +58,8 @@ class Rebalancer:
         emitter: EventEmitter,
         make: Callable[[Mitigation, int], Planner],
     ) -> None:
-        """`make` creates a mitigator from its settings and the number of permanent read replicas."""
+        """`make_mitigator` creates a mitigator from its settings and the number of permanent
+        read replicas."""
         self._controller = controller
         self._loads = loads
         self._emitter = emitter
@@ -66,10 +67,10 @@ class Rebalancer:
         self._mitigator: Planner | None = None
         self._next_evaluation_s = self._next_picture_s = 0.0
         self.decisions: deque[DecisionStatus] = deque(maxlen=KEPT_DECISIONS)
-        """The latest, the newest last."""
+        """The latest decisions, newest last."""
 
     def stop(self) -> None:
-        """Another node directs the store."""
+        """Drops the mitigator, because this node no longer leads the directory."""
         self._mitigator = None
 
     def advance(self, now_s: float, current: ShardMap) -> None:
@@ -87,17 +88,16 @@ class Rebalancer:
             self._evaluate(now_s, current)
 
     def _emit_loads(self, now_s: float) -> None:
-        picture = self._loads.picture(now_s)
-        busiest = max(picture.nodes, key=picture.nodes.__getitem__, default=None)
+        loads = self._loads.picture(now_s)
+        busiest = max(loads.nodes, key=loads.nodes.__getitem__, default=None)
         if busiest is not None:
-            message = (
-                f"sees that {busiest} is the busiest node, with {picture.nodes[busiest]:.0f} operations/s"
-            )
+            message = f"sees that {busiest} is the busiest node, with {loads.nodes[busiest]:.0f} operations/s"
             self._emitter.emit(
-                "LoadSeen", message, "checkpoint", detail=msgspec.json.encode(picture).decode(), facts=picture
+                "LoadSeen", message, "checkpoint", detail=msgspec.json.encode(loads).decode(), facts=loads
             )
 
     def _evaluate(self, now_s: float, current: ShardMap) -> None:
+        """Runs the mitigator, and applies or only records its decisions, depending on the mode."""
         settings = current.mitigation
         if settings.mode == "off":
             self._mitigator = None
@@ -111,7 +111,7 @@ class Rebalancer:
         decisions = mitigator.evaluate(now_s, current, self._loads.samples(now_s))
         self._emit_spots(now_s, before, {(spot.kind, spot.where): spot for spot in mitigator.hot_spots})
         new = current
-        done: list[Decision] = []
+        applied: list[Decision] = []
         for decision in decisions:
             if settings.mode == "observe" or decision.action is None:
                 self._write_down(decision, acted=False)
@@ -121,11 +121,11 @@ class Rebalancer:
                 continue
             try:
                 new = act(new, decision.action, decision.what)
-                done.append(decision)
+                applied.append(decision)
             except NotNow as error:
                 self._write_down(decision, acted=False, why=str(error))
         if new is not current:
-            self._controller.change(new, lambda changed: self._changed(done, changed))
+            self._controller.change(new, lambda changed: self._changed(applied, changed))
 
     def _emit_spots(self, now_s: float, before: Mapping[Spot, HotSpot], now: Mapping[Spot, HotSpot]) -> None:
         for key in now.keys() - before.keys():
@@ -148,21 +148,29 @@ class Rebalancer:
             self._write_down(decision, acted=changed, why="" if changed else OTHER_CHANGE)
 
     def _write_down(self, decision: Decision, *, acted: bool, why: str = "") -> None:
-        what = f"{decision.what} ({why})" if why else decision.what
-        kind = "CureEnded" if decision.spot is None else "CureApplied" if acted else "CureRefused"
+        """Emits an event for a decision, and adds it to the status. `failure` says why it was not applied."""
+        description = f"{decision.what} ({why})" if why else decision.what
+        if decision.spot is None:
+            kind = "CureEnded"
+        elif acted:
+            kind = "CureApplied"
+        else:
+            kind = "CureRefused"
         spot = decision.spot
         facts = CureNotice(
             decision.cure,
-            description=what,
+            description=description,
             shard=_shard_of(decision),
             node=None if spot is None else spot.node,
         )
-        self._emitter.emit(kind, f"decides: {what}", detail=decision.cure, facts=facts)
-        self.decisions.append(DecisionStatus(self._emitter.clock.wall_time(), decision.cure, what, acted))
+        self._emitter.emit(kind, f"decides: {description}", detail=decision.cure, facts=facts)
+        self.decisions.append(
+            DecisionStatus(self._emitter.clock.wall_time(), decision.cure, description, acted)
+        )
 
 
 def describe_relief(spot: HotSpot, loads: Loads, now_s: float) -> str:
-    """How a hot spot ended. It is the node that cools down: the key may be as popular as before."""
+    """Returns a sentence on how a hot spot ended. The node has cooled, but its key may still be popular."""
     if all(sample.node != spot.node for sample in loads.samples(now_s)):
         return f"{spot.node}, which was a hot spot, no longer reports its load"
     relief = f"{spot.node} no longer stands out"
@@ -175,12 +183,12 @@ def describe_relief(spot: HotSpot, loads: Loads, now_s: float) -> str:
 
 
 def _hot_shard(spot: HotSpot) -> int | None:
-    """None where the cause is a whole node or a single key."""
+    """Returns the shard that causes a hot spot; None if the cause is a whole node or a single key."""
     return spot.shard if spot.kind in ("range", "frontier") else None
 
 
 def _shard_of(decision: Decision) -> int | None:
-    """The shard that a decision changes, or else the one that is hot."""
+    """Returns the shard that a decision changes, or else the shard that is hot, if any."""
     if decision.action is not None and not isinstance(decision.action, SetRule | DropRule):
         return decision.action.shard
     return None if decision.spot is None else _hot_shard(decision.spot)

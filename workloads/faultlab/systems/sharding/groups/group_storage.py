@@ -1,4 +1,4 @@
-"""One group's storage: its own snapshots, and its part of the node's log."""
+"""One group's storage: its own snapshots, and its share of the node's log."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -15,7 +15,7 @@ from ..placement.shard_map import GroupId
 from .ledger import Kept, Part
 
 Sync: TypeAlias = Callable[[Part | None, Callable[[], None]], None]
-"""Makes a part durable, then calls back."""
+"""Makes a group's writes durable, and then calls the callback."""
 
 _ENTRY_BYTES = 24
 """The approximate overhead of an entry."""
@@ -33,19 +33,19 @@ class GroupLog(Gathering):
         self.bytes_behind_snapshot = sum(
             len(entry.data) + _ENTRY_BYTES for entry in entries if entry.index > snapshot.index
         )
-        """When the log was opened."""
+        """The size of the entries after the snapshot at the time when the log was opened."""
 
     @property
     def log_bytes(self) -> int:
-        """Returns the size of this group's entries."""
+        """The estimated size of this group's entries."""
         return self._log_bytes
 
     def begin_behind(self, snapshot: SnapshotMeta) -> None:
-        """The log does not reach the latest snapshot: a crash came between the two."""
+        """Restarts the log after a snapshot that it does not reach, because a crash came between the two."""
         self.reset(Reset(snapshot.index, snapshot.term))
 
     def take_part(self) -> Part | None:
-        """All that was gathered; None if nothing was."""
+        """Empties the buffer, and returns its contents as one write; None if it was empty."""
         if not self._gathered:
             return None
         body = self._take_body()
@@ -57,30 +57,29 @@ class GroupLog(Gathering):
         return Part(self.group, body)
 
     def take(self) -> Callable[[], None] | None:
-        """Never asked: `GroupStorage` gives the part to the node's log."""
+        """Is never called, because `GroupStorage` passes the writes to the node's log instead."""
         raise NotImplementedError
 
     def drop_until(self, index: int, disk: DiskQueue, done: Callable[[], None]) -> None:
-        """The next snapshot of the node leaves them out."""
-        before = self._kept.replay.base
-        dropped = self._kept.replay.entries[: max(index + 1 - before, 0)]
+        """Forgets the entries up to `index`, so that the node's next snapshot leaves them out."""
+        first_index = self._kept.replay.base
+        dropped = self._kept.replay.entries[: max(index + 1 - first_index, 0)]
         self._log_bytes -= sum(len(entry.data) + _ENTRY_BYTES for entry in dropped)
         self._kept.trim(index)
         disk.run(_nothing, done)
 
     def close(self) -> None:
-        """The node's log is closed as a whole."""
+        """Does nothing, because the node's log is closed as a whole."""
 
 
 class _NoLock:
-    """The node's log holds the directory."""
+    """A lock that does nothing, because the node's log has locked the directory."""
 
-    def release(self) -> None:
-        """Nothing is held."""
+    def release(self) -> None: ...
 
 
 class GroupStorage(Storage):
-    """Presents one group's part of the shared log as the storage of a RaftNode."""
+    """Presents one group's share of the node's log as the storage of a RaftNode."""
 
     def __init__(
         self,
@@ -103,4 +102,4 @@ class GroupStorage(Storage):
 
 
 def _nothing() -> None:
-    """A job, or what follows one."""
+    """Serves as an empty disk job or callback."""

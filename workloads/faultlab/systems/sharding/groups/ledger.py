@@ -1,8 +1,9 @@
 """The state that a node's log replays to: each group's entries, hard state and founding members.
 
-The node's log is a log of raft/storage/, whose entries are batches: each a list of `Part`, made durable by
-one sync. A group's own snapshots are files of its own; the node's are a list of parts again, those that the
-groups still need, so that no quiet group keeps an old segment from being dropped.
+The node's log is a log of raft/storage/. Each of its entries is a batch: a list of `GroupWrite`, made durable
+by one sync. Each group's snapshots are separate files. The node's own snapshots are again lists of
+`GroupWrite`, with what the groups still need, so that an idle group does not prevent old segments from being
+dropped.
 """
 
 import struct
@@ -21,7 +22,7 @@ _LENGTH = struct.Struct("<I")
 
 
 class Founding(msgspec.Struct, frozen=True, array_like=True):
-    """How a group began."""
+    """How this node's membership of a group began."""
 
     version: int
     """The version of the map that created the group; only a later one may end it."""
@@ -30,26 +31,26 @@ class Founding(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Part(msgspec.Struct, frozen=True, array_like=True):
-    """One group's pending durable writes."""
+    """What one group writes to the node's log in one batch."""
 
     group: GroupId
     body: GroupBody = GroupBody()
     founding: Founding | None = None
     ended: bool = False
-    """The node is no member of the group any more."""
+    """Whether the node has left the group."""
     version: int = 0
-    """The version of the map that ended it."""
+    """The version of the map that ended the membership."""
 
 
 class Kept:
-    """One group, as far as it is durable or on its way to the disk."""
+    """One group's log and hard state, as far as they are durable or being written."""
 
     def __init__(self, founding: Founding) -> None:
         self.founding = founding
         self.replay = Replay()
 
     def trim(self, index: int) -> None:
-        """Entries up to `index` are in a snapshot, and no longer needed."""
+        """Drops the entries up to `index`, which a snapshot covers."""
         replay = self.replay
         dropped = min(max(index + 1 - replay.base, 0), len(replay.entries))
         if dropped:
@@ -63,31 +64,31 @@ class Ledger(dict[GroupId, Kept]):
     def __init__(self) -> None:
         super().__init__()
         self.last_end: Part | None = None
-        """The group that this node gave up with the highest map version."""
+        """The write that ended a membership with the highest map version so far."""
 
     def take(self, parts: Iterable[Part]) -> None:
-        """Applies a batch. Raises ValueError for one that does not follow."""
-        for part in parts:
-            if part.ended:
-                self.pop(part.group, None)
-                if self.last_end is None or part.version > self.last_end.version:
-                    self.last_end = part
+        """Applies a batch of writes. Raises ValueError if it does not fit the current state."""
+        for write in parts:
+            if write.ended:
+                self.pop(write.group, None)
+                if self.last_end is None or write.version > self.last_end.version:
+                    self.last_end = write
                 continue
-            if part.founding is not None:
-                self[part.group] = Kept(part.founding)
-            if part.group not in self:
-                raise ValueError(f"a part of group {part.group}, which was never created here")
-            self[part.group].replay.take(part.body)
+            if write.founding is not None:
+                self[write.group] = Kept(write.founding)
+            if write.group not in self:
+                raise ValueError(f"a part of group {write.group}, which was never created here")
+            self[write.group].replay.take(write.body)
 
     def freeze(self) -> list[Part]:
-        """Returns an immutable copy of the state, as parts."""
-        parts = [] if self.last_end is None else [self.last_end]
-        for group, kept in self.items():
-            replay = kept.replay
+        """Returns an immutable copy of the state, as the writes that would recreate it."""
+        writes = [] if self.last_end is None else [self.last_end]
+        for group, state in self.items():
+            replay = state.replay
             reset = Reset(replay.base - 1, 0) if replay.base > 1 else None
             body = GroupBody(reset, replay.entries.copy(), replay.hard_state)
-            parts.append(Part(group, body, kept.founding))
-        return parts
+            writes.append(Part(group, body, state.founding))
+        return writes
 
 
 _encoder = msgspec.msgpack.Encoder()
@@ -96,7 +97,7 @@ _part = msgspec.msgpack.Decoder(Part)
 
 
 def encode_batch(parts: list[Part]) -> bytes:
-    """The data of an entry of the node's log."""
+    """Encodes a batch as the data of one entry of the node's log."""
     return _encoder.encode(parts)
 
 
@@ -111,27 +112,27 @@ def decode_batch(data: bytes) -> list[Part]:
 
 
 def frame(part: Part) -> bytes:
-    """A part as the node's snapshots hold it, one behind the other."""
+    """Encodes a write with a length prefix, as the node's snapshots store it."""
     data = _encoder.encode(part)
     return _LENGTH.pack(len(data)) + data
 
 
 def read_frames(blocks: Iterable[bytes]) -> Iterator[Part]:
-    """The parts of a snapshot, however it is cut; raises BadState for anything else."""
+    """Yields the writes in a node's snapshot, from blocks of any size; raises BadState for invalid data."""
     buffer = bytearray()
     for block in blocks:
         buffer += block
-        at = 0
-        while len(buffer) - at >= _LENGTH.size:
-            (length,) = _LENGTH.unpack_from(buffer, at)
-            if len(buffer) - at - _LENGTH.size < length:
+        offset = 0
+        while len(buffer) - offset >= _LENGTH.size:
+            (length,) = _LENGTH.unpack_from(buffer, offset)
+            if len(buffer) - offset - _LENGTH.size < length:
                 break
-            at += _LENGTH.size
+            offset += _LENGTH.size
             try:
-                yield _part.decode(memoryview(buffer)[at : at + length])
+                yield _part.decode(memoryview(buffer)[offset : offset + length])
             except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
                 raise BadState(f"the node's snapshot has a part that cannot be read: {error}") from error
-            at += length
-        del buffer[:at]
+            offset += length
+        del buffer[:offset]
     if buffer:
         raise BadState(f"the node's snapshot ends {len(buffer)} bytes into a part")

@@ -1,7 +1,8 @@
-"""Multiplexes a node's groups onto its links, with one frame per peer in each turn of the loop.
+"""Multiplexes a node's groups onto its links, with one frame per peer in each iteration of the event loop.
 
-A frame is a MessagePack array `[group, payload, group, payload, ...]` of what the groups' nodes would have
-sent one by one. Negative numbers are not groups; versions that do not know them ignore such parts.
+A frame is a MessagePack array `[group, payload, group, payload, ...]` of the payloads that the groups would
+otherwise have sent one by one. Negative numbers are not groups, and versions that do not know such a number
+ignore its payload.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -17,12 +18,13 @@ from faultlab.systems.raft.core.configuration import NodeId, name_of
 from ..placement.shard_map import GroupId
 
 GROUPS_CHANNEL = FIRST_CHANNEL
-"""Messages of Raft: one that is lost, or comes twice, does no harm."""
+"""The channel for Raft messages, which may safely be lost or duplicated."""
 
 CONTROL = -1
-"""A message between nodes (replacement/rejoin.py)."""
+"""The pseudo-group of messages between nodes (replacement/rejoin.py)."""
 ADDRESSED = -2
-"""`[group, sender, recipient, payload]`, where one of the two Raft ids is not just its node's name."""
+"""The pseudo-group of `[group, sender, recipient, payload]`, used if a Raft id differs from its node's name.
+"""
 
 MAX_FRAME_BYTES = 4 * 1024 * 1024
 """Messages that would make a frame longer go into the next one."""
@@ -43,7 +45,7 @@ class _Outbox:
 
 
 class GroupLinks:
-    """The node's links as its groups share them."""
+    """The node's links to its peers, shared by all its groups."""
 
     def __init__(self, peers: Peers, scheduler: Scheduler) -> None:
         self._links = peers.links
@@ -55,7 +57,7 @@ class GroupLinks:
         return GroupPeers(_LinksById(partial(GroupLink, self, group, sender)))
 
     def link(self, peer: str) -> Link | None:
-        """The node's own."""
+        """Returns the node's own link to `peer`, or None."""
         return self._links.get(peer)
 
     def outbox(self, peer: str) -> _Outbox:
@@ -68,6 +70,7 @@ class GroupLinks:
         return outbox
 
     def _flush(self) -> None:
+        """Sends the queued messages of all groups to each peer."""
         outboxes, self._outboxes = self._outboxes, {}
         for peer, outbox in outboxes.items():
             link = self._links.get(peer)
@@ -99,7 +102,7 @@ class GroupLink:
         return link is not None and link.connected
 
     def send_urgent(self, channel: int, payload: bytes) -> None:
-        """Queues an urgent message. There is one channel: groups pass on no requests."""
+        """Queues an urgent message. The channel is ignored, because groups send only Raft messages."""
         del channel
         self._links.outbox(self._peer).urgent += self._part(payload)
 
@@ -114,13 +117,15 @@ class GroupLink:
         return False
 
     def _part(self, payload: bytes) -> tuple[int, bytes]:
+        """Returns the (group, payload) pair for the frame, with the Raft ids if they are needed."""
         if self._ids is None:
             return self._group, payload
         return ADDRESSED, _encode((self._group, *self._ids, payload))
 
 
 class _LinksById(Mapping[NodeId, Link]):
-    """Makes links on demand: a member has to answer ids that its configuration does not list yet."""
+    """Creates links on demand, because a member must respond to ids that its configuration does not
+    list yet."""
 
     def __init__(self, make: Callable[[NodeId], Link]) -> None:
         self._make = make
@@ -146,26 +151,26 @@ class GroupPeers:
         self.links = links
 
     def update_peers(self, peers: Mapping[str, tuple[str, int]]) -> None:
-        """The node dials, by its map."""
+        """Does nothing, because the node manages the connections according to its map."""
 
 
 def read_parts(payload: bytes) -> Iterator[tuple[GroupId, bytes]]:
-    """Groups and payloads of a frame; raises ProtocolError for one that is none."""
+    """Yields (group, payload) for each message in a frame; raises ProtocolError if it is malformed."""
     try:
-        parts = _decode(payload)
+        fields = _decode(payload)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
         raise ProtocolError(f"{len(payload)} bytes are not a frame of groups' messages: {error}") from error
-    if len(parts) % 2:
+    if len(fields) % 2:
         raise ProtocolError("a frame of groups' messages ends with a group that has no messages")
-    for at in range(0, len(parts), 2):
-        group, data = parts[at], parts[at + 1]
+    for index in range(0, len(fields), 2):
+        group, data = fields[index], fields[index + 1]
         if type(group) is not int or type(data) is not bytes:
             raise ProtocolError("a frame of groups' messages has them in the wrong order")
         yield group, data
 
 
 def read_addressed(data: bytes) -> tuple[GroupId, NodeId, NodeId, bytes]:
-    """Group, sender, recipient and payload of an ADDRESSED part; raises ProtocolError."""
+    """Decodes an ADDRESSED payload into (group, sender, recipient, payload); raises ProtocolError."""
     try:
         return _addressed.decode(data)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
@@ -173,18 +178,18 @@ def read_addressed(data: bytes) -> tuple[GroupId, NodeId, NodeId, bytes]:
 
 
 def _frames(parts: list[int | bytes]) -> list[bytes]:
-    """Encodes messages; nearly always they fit into one frame."""
+    """Encodes messages into as few frames as possible, which is nearly always one."""
     whole = _encode(parts)
-    return [whole] if len(whole) <= MAX_FRAME_BYTES else [_encode(some) for some in _cut(parts)]
+    return [whole] if len(whole) <= MAX_FRAME_BYTES else [_encode(batch) for batch in _cut(parts)]
 
 
 def _cut(parts: list[int | bytes]) -> Iterator[list[int | bytes]]:
     """Splits messages into frames of about MAX_FRAME_BYTES; a longer message gets its own frame."""
     begin = size = 0
-    for at in range(1, len(parts), 2):
-        length = len(parts[at])  # type: ignore[arg-type]
+    for index in range(1, len(parts), 2):
+        length = len(parts[index])  # type: ignore[arg-type]
         if size and size + length > MAX_FRAME_BYTES:
-            yield parts[begin : at - 1]
-            begin, size = at - 1, 0
+            yield parts[begin : index - 1]
+            begin, size = index - 1, 0
         size += length
     yield parts[begin:]

@@ -1,4 +1,4 @@
-"""One node's member of one group: a RaftNode as in a RaftCluster, on what the node's groups share."""
+"""One node's member of one group: a RaftNode as in a RaftCluster, on resources that the groups share."""
 
 import random
 from collections.abc import Callable
@@ -38,19 +38,20 @@ class Shared(NamedTuple):
     """The settings of every group; its members and priorities do not matter."""
     on_broken: Callable[[BaseException], None]
     core_settings: Callable[[CoreConfig], CoreConfig] = lambda config: config
-    """For the simulator: other sizes than a process has."""
+    """Adjusts the core's settings, so that the simulator can use other sizes than a real process."""
 
 
 class GroupMember:
-    """A member that runs."""
+    """A running member of one Raft group."""
 
     def __init__(self, group: GroupId, shared: Shared, store: KeyValueStore, watch: EventReporter) -> None:
         """Opens a group that exists in the node's log. Raises StorageError, or BadState."""
         self.group = group
         self.store = store
         self._priorities: dict[str, int] = {}
-        """The core checks these continuously, and transfers leadership by priority
-        (raft/core/transfer.py)."""
+        """The leader priorities, which the core reads continuously to transfer leadership
+        (raft/core/transfer.py).
+        """
         storage, recovered = shared.log.open(group)
         founding = shared.log.groups[group]
         member_id = shared.node if founding.members.voters else id_at(shared.node, founding.version)
@@ -68,7 +69,7 @@ class GroupMember:
         peers = shared.links.of(group, member_id)
         host = Host(shared.timer, shared.clock, storage, shared.disk, peers, shares_log=True)
         self.shard: ShardId | None = None
-        """The shard that the group holds, by the latest map."""
+        """The group's shard according to the latest map; None until a map names it."""
         self.node = RaftNode(config, member_id, core, store, host, watch, shared.on_broken)
 
     @property
@@ -78,13 +79,16 @@ class GroupMember:
 
     @property
     def leader(self) -> str | None:
-        """Returns the group's leader, as far as this node knows."""
+        """The name of the group's leader, as far as this node knows."""
         leader = self.node.core.leader
         return None if leader is None else name_of(leader)
 
     @property
     def votes(self) -> bool:
-        """False while a replacement is catching up, until its promotion is committed."""
+        """Whether this member is a voter in the committed configuration.
+
+        A replacement is not, until promoted.
+        """
         core, member_id = self.node.core, self.node.member_id
         return member_id in core.configuration_at(core.commit).voters
 

@@ -1,14 +1,14 @@
 """One write-ahead log for all groups of a node, with group commit across them.
 
-    log = open_shared_log(...)           # reads back what is there
-    storage, recovered = log.open(group) # one group's storage, as a RaftNode wants it
+    log = open_shared_log(...)           # recovers the existing groups
+    storage, recovered = log.open(group) # one group's storage, as a RaftNode needs it
 
-Each group gathers for itself (raft/storage/gathering.py). When one asks for a sync, its part goes into the
-next batch with those of all others that ask by then; the batch is one entry of the node's log. What was asked
-for while a batch is being synced makes the next one.
+Each group buffers its own records (raft/storage/batching.py). When a group requests a sync, its write goes
+into the next batch, together with those of all other groups that request one by then. The batch is one entry
+of the node's log. Requests that arrive while a batch is being synced form the next batch.
 
-When the log has grown by `snapshot_bytes`, what the groups still need of it is written as a snapshot of the
-node, and the segments before it are dropped.
+When the log has grown by `snapshot_bytes`, whatever the groups still need of it is written as a snapshot of
+the node, and the segments before that are dropped.
 """
 
 from collections.abc import Callable
@@ -36,9 +36,9 @@ from .group_storage import GroupLog, GroupStorage
 from .ledger import Founding, Ledger, Part, decode_batch, encode_batch, frame, read_frames
 
 GROUPS = "groups"
-"""In the node's directory: a folder for each group's snapshots."""
+"""The folder in the node's directory that contains a folder of snapshots for each group."""
 _TERM = 1
-"""The term of all entries of the node's log: nobody votes on it."""
+"""The term of all entries of the node's log, which is local and has no elections."""
 
 
 class SharedLogSettings(msgspec.Struct, frozen=True):
@@ -49,7 +49,7 @@ class SharedLogSettings(msgspec.Struct, frozen=True):
 
 
 class SharedLog:
-    """The log of one node. All calls on the loop."""
+    """The write-ahead log that all groups of a node share. Call its methods on the event loop."""
 
     def __init__(
         self,
@@ -63,7 +63,7 @@ class SharedLog:
         disk: DiskQueue,
         settings: SharedLogSettings,
     ) -> None:
-        """Use `open_shared_log`."""
+        """Use `open_shared_log` instead of calling this directly."""
         self._files = files
         self._directory = directory
         self._cluster = cluster
@@ -81,7 +81,7 @@ class SharedLog:
 
     @property
     def uuid(self) -> str:
-        """Distinguishes this node's data from any other's."""
+        """The uuid that distinguishes this node's data from all other data."""
         return self._storage.uuid
 
     @property
@@ -91,13 +91,13 @@ class SharedLog:
 
     @property
     def log_bytes(self) -> int:
-        """Returns the size of the log."""
+        """The size of the log in bytes."""
         return self._storage.log_bytes
 
     @property
     def groups(self) -> dict[GroupId, Founding]:
         """The groups that this node is a member of."""
-        return {group: kept.founding for group, kept in self._ledger.items()}
+        return {group: state.founding for group, state in self._ledger.items()}
 
     def add_peer(self, peer: str, uuid: str) -> None:
         """Records a peer's identity; the next sync, which follows soon, persists it."""
@@ -105,46 +105,49 @@ class SharedLog:
         self.sync(None, _nothing)
 
     def found(self, group: GroupId, founding: Founding) -> None:
-        """A new group, durable with the first sync that it asks for."""
+        """Adds a new group, which becomes durable with the next sync."""
         self._add(Part(group, founding=founding))
 
     def open(self, group: GroupId) -> tuple[GroupStorage, Recovered]:
-        """The storage of a group that was founded, and what it holds. Raises StorageError."""
-        kept = self._ledger[group]
+        """Returns the storage of an existing group, and its recovered state. Raises StorageError."""
+        state = self._ledger[group]
         folder = self._directory / GROUPS / str(group)
         snapshots = folder / SNAPSHOTS
         self._files.make_directories(snapshots)
         for name in list_if_there(self._files, snapshots):
             if name.endswith(UNFINISHED_SUFFIX):
                 self._files.remove(snapshots / name)
-        found = read_snapshots(self._files, folder, self._cluster)
-        snapshot = found[-1] if found else SnapshotMeta(configuration=kept.founding.members)
-        entries = kept.replay.entries_behind(snapshot)
-        log = GroupLog(group, kept, snapshot)
-        storage = GroupStorage(self._files, folder, self._cluster, found, self._storage.uuid, log, self.sync)
+        metas = read_snapshots(self._files, folder, self._cluster)
+        snapshot = metas[-1] if metas else SnapshotMeta(configuration=state.founding.members)
+        entries = state.replay.entries_behind(snapshot)
+        log = GroupLog(group, state, snapshot)
+        storage = GroupStorage(self._files, folder, self._cluster, metas, self._storage.uuid, log, self.sync)
         if entries is None:
             log.begin_behind(snapshot)
         self._open[group] = log
         return storage, Recovered(
-            kept.replay.hard_state_with(snapshot), snapshot, entries or [], 0, self._storage.uuid, {}
+            state.replay.hard_state_with(snapshot), snapshot, entries or [], 0, self._storage.uuid, {}
         )
 
     @property
     def version(self) -> int:
-        """A map older than this may name groups that this node has given up, votes and all: found none by
-        it."""
+        """The oldest map version from which this node may create groups.
+
+        An older map may name a group that this node has left, and whose votes it has therefore forgotten.
+        """
         last = self._ledger.last_end
         return 0 if last is None else last.version
 
     def end(self, group: GroupId, version: int) -> None:
-        """This node is no member of the group any more, by this version of the map: all that it has of it
-        goes."""
+        """Ends this node's membership of a group, as of map `version`, and deletes the group's data."""
         self._open.pop(group, None)
         self._add(Part(group, ended=True, version=version))
         self.sync(None, partial(self._disk.run, partial(self._remove, group), _nothing))
 
     def sync(self, part: Part | None, done: Callable[[], None]) -> None:
-        """Makes this part durable, behind all that the disk was given before; then `done`."""
+        """Adds a group's write to the next batch, and calls `done` once that and all earlier jobs are
+        durable.
+        """
         if part is not None:
             self._add(part)
         self._waiting.append(done)
@@ -153,16 +156,16 @@ class SharedLog:
             self._scheduler.call_soon(self._flush)
 
     def close(self) -> None:
-        """Writes what was gathered and gives the directory up. The disk queue must have ended."""
+        """Writes the buffered records and unlocks the directory. The disk queue must have stopped."""
         for log in self._open.values():
-            part = log.take_part()
-            if part is not None:
-                self._add(part)
+            write_record = log.take_part()
+            if write_record is not None:
+                self._add(write_record)
         self._hand_over()
         self._storage.close()
 
     def abandon(self) -> None:
-        """Gives the directory up as it is."""
+        """Unlocks the directory without writing anything."""
         self._storage.abandon()
 
     def _add(self, part: Part) -> None:
@@ -170,12 +173,14 @@ class SharedLog:
         self._parts.append(part)
 
     def _hand_over(self) -> None:
+        """Passes the collected writes to the storage as one entry."""
         if self._parts:
-            parts, self._parts = self._parts, []
+            writes, self._parts = self._parts, []
             self._last_index += 1
-            self._storage.add_entries([Entry(self._last_index, _TERM, encode_batch(parts))])
+            self._storage.add_entries([Entry(self._last_index, _TERM, encode_batch(writes))])
 
     def _flush(self) -> None:
+        """Writes and syncs the collected writes of all groups as one batch, unless a sync is in progress."""
         self._scheduled = False
         if self._syncing:
             return
@@ -195,29 +200,29 @@ class SharedLog:
             self._take_snapshot()
 
     def _take_snapshot(self) -> None:
-        """Slice by slice, each a job, as groups' own snapshots are (raft/node/snapshotting.py)."""
+        """Writes the node's snapshot, one group per disk job, so that it does not stall the log."""
         self._snapshotting = True
         self._hand_over()
         meta = SnapshotMeta(self._last_index, _TERM, Configuration())
-        parts = iter(self._ledger.freeze())
+        writes = iter(self._ledger.freeze())
         writer = self._storage.open_snapshot_writer()
         finished: list[SnapshotMeta] = []
 
         def write() -> None:
-            part = next(parts, None)
-            if part is not None:
-                writer.write(frame(part))
+            write_record = next(writes, None)
+            if write_record is not None:
+                writer.write(frame(write_record))
             else:
                 finished.append(writer.finish(meta))
 
-        def written() -> None:
+        def on_written() -> None:
             if finished:
                 self._storage.compact(finished[0], meta.index, self._disk, _nothing)
                 self._snapshotting = False
             else:
-                self._disk.run(write, written)
+                self._disk.run(write, on_written)
 
-        self._disk.run(write, written)
+        self._disk.run(write, on_written)
 
     def _remove(self, group: GroupId) -> None:
         remove_group(self._files, self._directory, str(group))
@@ -243,7 +248,7 @@ def open_shared_log(
     settings: SharedLogSettings | None = None,
     make_uuid: Callable[[], str] = random_uuid,
 ) -> SharedLog:
-    """Takes the data directory and reads back what is there. Raises StorageError, as `open_storage`."""
+    """Locks the data directory and recovers all groups. Raises StorageError, like `open_storage`."""
     settings = settings or SharedLogSettings()
     storage, recovered = open_storage(
         files,
@@ -266,4 +271,4 @@ def open_shared_log(
 
 
 def _nothing() -> None:
-    """A job, or what follows one."""
+    """Serves as an empty disk job or callback."""

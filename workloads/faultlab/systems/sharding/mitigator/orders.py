@@ -45,7 +45,7 @@ class Order(msgspec.Struct):
     shows_after_s: float = 0.0
     """The delay between the action's completion and its effect on the load."""
     move: Move | None = None
-    """The move in the map, while it is under way."""
+    """The move in the map, while it is in progress."""
     done_s: float | None = None
     """When the map first showed the action as complete; None until then."""
     shards: set[ShardId] = msgspec.field(default_factory=set)

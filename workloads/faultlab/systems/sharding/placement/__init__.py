@@ -1,1 +1,1 @@
-"""Which shard a key belongs to, and which nodes hold it. Pure: no time, no chance, no I/O."""
+"""Decides which shard a key belongs to, and which nodes store each shard. Uses no time, randomness or I/O."""

@@ -11,22 +11,22 @@ from .space import SLOTS
 
 
 def count(shard_map: ShardMap, keys: Sequence[bytes]) -> Counter[ShardId]:
-    """Counts the keys of each shard. Only partially hashed keys are handled one by one in Python."""
-    find, found = shard_map.finder(), Counter[ShardId]()
+    """Returns the number of `keys` in each shard. Avoids a Python call per key, except for hash tags."""
+    find, counts = shard_map.finder(), Counter[ShardId]()
     if shard_map.space.kind == "keys":
         starts = [region.start for region in shard_map.regions]
-        for behind, number in Counter(map(bisect_right, repeat(starts), keys)).items():
-            found[shard_map.regions[behind - 1].shard] += number
-        return found
+        for region_end, number in Counter(map(bisect_right, repeat(starts), keys)).items():
+            counts[shard_map.regions[region_end - 1].shard] += number
+        return counts
     if shard_map.space.hash != "crc16":
         return Counter(map(find, keys))
-    in_part: list[bytes] = []
-    whole = keys
-    if b"{" in b"".join(keys):  # in one go, as mostly there is none
-        in_part = [key for key in keys if b"{" in key]
-        whole = [key for key in keys if b"{" not in key]
+    tagged: list[bytes] = []
+    untagged = keys
+    if b"{" in b"".join(keys):  # One search over all keys, because usually none has a hash tag.
+        tagged = [key for key in keys if b"{" in key]
+        untagged = [key for key in keys if b"{" not in key]
     owners = shard_map.slot_owners()
-    for crc, number in Counter(map(crc_hqx, whole, repeat(0))).items():
-        found[owners[crc % SLOTS]] += number
-    found.update(map(find, in_part))
-    return found
+    for crc, number in Counter(map(crc_hqx, untagged, repeat(0))).items():
+        counts[owners[crc % SLOTS]] += number
+    counts.update(map(find, tagged))
+    return counts

@@ -1,6 +1,6 @@
 """Guesses split points for unseen keys, assuming that they consist of digits and lower-case letters.
 
-Only a guess: later splits, by load or by a key sample, correct it.
+Later splits, by load or by a sample of keys, correct a wrong guess.
 """
 
 from itertools import takewhile
@@ -13,45 +13,51 @@ _DEPTH = 16
 
 
 def cuts(start: bytes, end: bytes | None, parts: int, alphabet: bytes = LETTERS) -> tuple[bytes, ...]:
-    """Returns ordered keys after `start` that split the range up to `end` (None: unbounded) into `parts`
-    similar parts; fewer if there is no room."""
-    found = _cuts(start, end, parts, alphabet)
-    return found if len(found) == parts - 1 else max(found, _cuts(start, end, parts, _BYTES), key=len)
+    """Returns sorted keys that split the range from `start` to `end` into `parts` similar pieces.
+
+    An `end` of None is unbounded. Returns fewer keys if the range is too narrow.
+    """
+    points = _cuts(start, end, parts, alphabet)
+    return points if len(points) == parts - 1 else max(points, _cuts(start, end, parts, _BYTES), key=len)
 
 
 def beginning(one: bytes, other: bytes) -> bytes:
     """Returns the common prefix of two keys."""
-    alike = takewhile(lambda pair: pair[0] == pair[1], zip(one, other, strict=False))
-    return one[: sum(1 for _ in alike)]
+    equal_pairs = takewhile(lambda pair: pair[0] == pair[1], zip(one, other, strict=False))
+    return one[: sum(1 for _ in equal_pairs)]
 
 
 def _cuts(start: bytes, end: bytes | None, parts: int, alphabet: bytes) -> tuple[bytes, ...]:
-    """Keys are fractions here, each byte a digit in the base of the alphabet's size."""
+    """Returns evenly spaced keys, treating a key as a fraction whose digits are letters of the alphabet."""
     common = b"" if end is None else beginning(start, end)
     base = len(alphabet)
     low = _number(start[len(common) :], alphabet)
     high = base**_DEPTH if end is None else _number(end[len(common) :], alphabet)
-    coarse = 1  # no more digits than it takes to miss equal parts by an eighth
-    while coarse * base * 8 * parts <= high - low:
-        coarse *= base
-    found: list[bytes] = []
+    # Round to keep the keys short, but by no more than an eighth of a piece.
+    granularity = 1
+    while granularity * base * 8 * parts <= high - low:
+        granularity *= base
+    points: list[bytes] = []
     for part in range(1, parts):
         number = low + (high - low) * part // parts
-        key = common + _key(number - number % coarse, alphabet)
-        if key > (found[-1] if found else start) and (end is None or key < end):
-            found.append(key)
-    return tuple(found)
+        key = common + _key(number - number % granularity, alphabet)
+        if key > (points[-1] if points else start) and (end is None or key < end):
+            points.append(key)
+    return tuple(points)
 
 
 def _number(key: bytes, alphabet: bytes) -> int:
-    """The first digits. A byte that is not in the alphabet counts as the next that is, and ends the key."""
-    base, number, left = len(alphabet), 0, _DEPTH
+    """Converts a key's first `_DEPTH` bytes into a number, with the alphabet as its digits.
+
+    A byte that is not in the alphabet counts as the next higher letter, and ends the key.
+    """
+    base, number, digits_left = len(alphabet), 0, _DEPTH
     for byte in key[:_DEPTH]:
-        digit = sum(each < byte for each in alphabet)
-        number, left = number * base + digit, left - 1
+        digit = sum(letter < byte for letter in alphabet)
+        number, digits_left = number * base + digit, digits_left - 1
         if digit == base or alphabet[digit] != byte:
             break
-    return number * int(base**left)
+    return number * int(base**digits_left)
 
 
 def _key(number: int, alphabet: bytes) -> bytes:

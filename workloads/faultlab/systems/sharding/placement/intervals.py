@@ -1,10 +1,12 @@
-"""Intervals of the ordered key space, which shards own and transfer.
+"""Intervals of tokens, which shards own and transfer.
 
-`Intervals` are in order, do not overlap, and do not touch: so two that hold the same places are equal.
+An `Intervals` value is sorted, and its intervals neither overlap nor touch. So two values that contain the
+same tokens are equal.
 """
 
 from bisect import bisect_right
 from collections.abc import Iterable
+from itertools import chain
 from typing import NamedTuple, TypeAlias
 
 
@@ -15,7 +17,7 @@ class Interval(NamedTuple):
     end: bytes | None = None
 
     def holds(self, place: bytes) -> bool:
-        """Whether the place lies in it."""
+        """Returns whether the token lies in this interval."""
         return self.start <= place and (self.end is None or place < self.end)
 
 
@@ -26,15 +28,15 @@ EVERYTHING: Intervals = (Interval(),)
 
 
 def holds(intervals: Intervals, place: bytes) -> bool:
-    """Whether the place lies in one of them."""
-    at = bisect_right(intervals, place, key=_start) - 1
-    return at >= 0 and intervals[at].holds(place)
+    """Returns whether the token lies in one of the intervals."""
+    index = bisect_right(intervals, place, key=_start) - 1
+    return index >= 0 and intervals[index].holds(place)
 
 
 def union(*many: Iterable[Interval]) -> Intervals:
-    """Returns the places in any of the intervals."""
+    """Returns the tokens in any of the intervals, in normal form."""
     merged: list[Interval] = []
-    for start, end in sorted((each for intervals in many for each in intervals), key=_start):
+    for start, end in sorted(chain.from_iterable(many), key=_start):
         if end is not None and start >= end:
             continue
         if merged and (merged[-1].end is None or start <= merged[-1].end):
@@ -46,21 +48,23 @@ def union(*many: Iterable[Interval]) -> Intervals:
 
 
 def intersection(one: Intervals, other: Intervals) -> Intervals:
-    """Returns the places in both."""
-    common, a, b = [], 0, 0
-    while a < len(one) and b < len(other):
-        start = max(one[a].start, other[b].start)
-        if _ends_first(one[a], other[b]):
-            end, a = one[a].end, a + 1
+    """Returns the tokens that are in both sets."""
+    common: list[Interval] = []
+    first_index = second_index = 0
+    while first_index < len(one) and second_index < len(other):
+        start = max(one[first_index].start, other[second_index].start)
+        if _ends_first(one[first_index], other[second_index]):
+            end, first_index = one[first_index].end, first_index + 1
         else:
-            end, b = other[b].end, b + 1
+            end, second_index = other[second_index].end, second_index + 1
         if end is None or start < end:
             common.append(Interval(start, end))
     return tuple(common)
 
 
 def difference(one: Intervals, other: Intervals) -> Intervals:
-    """Returns the places in `one` but not in `other`."""
+    """Returns the tokens in `first` but not in `second`."""
+    # Intersect with the complement of `second`, which consists of the gaps between its intervals.
     starts = [b"", *(piece.end for piece in other if piece.end is not None)]
     ends = [*(piece.start for piece in other), None][: len(starts)]
     gaps = (Interval(start, end) for start, end in zip(starts, ends, strict=True))

@@ -1,8 +1,8 @@
-"""Chooses each shard's leader. All operations go through it, so this determines the load distribution.
+"""Chooses each shard's leader. All operations go through the leader, so this determines the load balance.
 
-That another node leads costs a moment, and no copying. So loads are evened by chains of such changes: the
-busiest node gives a shard to a second one, which gives one of its own to a third, until somebody has room.
-Where all shards count the same, this always ends with nodes that lead as many as each other, or one more.
+A leader change is quick and copies no data. So loads are balanced by chains of leader changes: the busiest
+node gives a shard to a second node, which gives one of its own to a third, until a node has room. If all
+shards weigh the same, the numbers of shards that the nodes lead end up differing by at most one.
 """
 
 from collections import deque
@@ -18,14 +18,19 @@ def choose_leaders(
     before: Mapping[ShardId, str],
     free: Collection[ShardId],
 ) -> dict[ShardId, str]:
-    """The leader of each shard that has members: the old one if there is one, except with `free` shards."""
-    leads = _Leads(members, scale)
+    """Returns the leader of each shard that has members.
+
+    A shard keeps its previous leader if that is still a member, unless the shard is in `movable`.
+    """
+    assignment = _Leads(members, scale)
     for shard in scale.heaviest_first():
         if members[shard]:
             old = before.get(shard)
-            leads.give(shard, old if old and old in members[shard] else min(members[shard], key=leads.heat))
-    leads.even(free)
-    return leads.of
+            assignment.give(
+                shard, old if old and old in members[shard] else min(members[shard], key=assignment.heat)
+            )
+    assignment.even(free)
+    return assignment.of
 
 
 def changes_of_leader(
@@ -33,12 +38,14 @@ def changes_of_leader(
     members: Mapping[ShardId, Sequence[str]],
     scale: Scale,
 ) -> list[tuple[ShardId, str]]:
-    """Finds leader changes, one shard at a time, that even out the load without copying. Applying only the
-    first and calling again also terminates."""
-    leads = _Leads(members, scale)
+    """Returns (shard, new leader) changes that balance the load without copying, in the order to apply them.
+
+    Applying only the first change and calling again also terminates.
+    """
+    assignment = _Leads(members, scale)
     for shard, leader in leaders.items():
-        leads.give(shard, leader)
-    return leads.even(members)
+        assignment.give(shard, leader)
+    return assignment.even(members)
 
 
 class _Leads:
@@ -55,7 +62,7 @@ class _Leads:
         return self._led[name] / self._scale.size[name]
 
     def give(self, shard: ShardId, to: str) -> None:
-        """Makes this node the shard's leader."""
+        """Makes the node `to` the shard's leader."""
         if (old := self.of.get(shard)) is not None:
             self._by[old].remove(shard)
             self._led[old] -= self._scale.weights[shard]
@@ -64,9 +71,9 @@ class _Leads:
         self._led[to] += self._scale.weights[shard]
 
     def even(self, shards: Collection[ShardId]) -> list[tuple[ShardId, str]]:
-        """Changes the leaders of these shards until the busiest nodes are as good as the others."""
+        """Changes leaders of `shards` until the busiest nodes cannot be relieved; returns the changes."""
         changes: list[tuple[ShardId, str]] = []
-        for _ in range(4 * len(shards)):  # far more than it takes
+        for _ in range(4 * len(shards)):  # A safety bound, far above what is needed.
             if not (chain := self._relief(shards)):
                 break
             for shard, to in chain:
@@ -75,43 +82,51 @@ class _Leads:
         return changes
 
     def _relief(self, shards: Collection[ShardId]) -> list[tuple[ShardId, str]]:
-        """The shortest chain of changes that makes one of the busiest less busy, and no other as busy. The
-        last node of the chain takes first, so that each change finds room."""
+        """Returns the shortest chain of changes that relieves one of the busiest nodes; empty if none does.
+
+        No other node may become as busy as that one was. The chain starts with its last node, so that each
+        change finds room.
+        """
         by_heat = sorted(self._led, key=self.heat)
-        least = min(self._scale.weights.values(), default=0.0)
+        min_weight = min(self._scale.weights.values(), default=0.0)
         for source in reversed(by_heat):
             limit = self.heat(source) - self._scale.gain
-            if self.heat(source) <= self._scale.enough or self._with(by_heat[0], least) > limit:
+            if self.heat(source) <= self._scale.enough or self._with(by_heat[0], min_weight) > limit:
                 break
             if chain := self._chain(source, limit, shards):
                 return chain
         return []
 
     def _chain(self, source: str, limit: float, shards: Collection[ShardId]) -> list[tuple[ShardId, str]]:
-        """Breadth first from the source, until somebody has room."""
-        came: dict[str, tuple[ShardId, str] | None] = {source: None}
+        """Searches breadth-first from `source` for a node whose heat stays within `limit` with one more
+        shard.
+        """
+        received_from: dict[str, tuple[ShardId, str] | None] = {source: None}
         queue = deque([source])
         while queue:
             giver = queue.popleft()
-            taken = came[giver]
-            brought = self._scale.weights[taken[0]] if taken else 0.0
-            for shard in sorted(self._by[giver], key=lambda each: (-self._scale.weights[each], each)):
+            received = received_from[giver]
+            received_weight = self._scale.weights[received[0]] if received else 0.0
+            for shard in sorted(
+                self._by[giver], key=lambda shard_id: (-self._scale.weights[shard_id], shard_id)
+            ):
                 weight = self._scale.weights[shard]
                 if shard not in shards or not weight:
                     continue
-                if taken and self._with(giver, brought - weight) > max(self.heat(giver), limit):
+                if received and self._with(giver, received_weight - weight) > max(self.heat(giver), limit):
                     continue
                 for taker in self.members[shard]:
-                    if taker in came:
+                    if taker in received_from:
                         continue
-                    came[taker] = shard, giver
+                    received_from[taker] = shard, giver
                     if self._with(taker, weight) <= limit:
-                        return self._back(came, taker)
+                        return self._back(received_from, taker)
                     queue.append(taker)
         return []
 
     def _back(self, came: Mapping[str, tuple[ShardId, str] | None], to: str) -> list[tuple[ShardId, str]]:
-        chain = []
+        """Returns the changes along the search path, from the node `to` back to the source."""
+        chain: list[tuple[ShardId, str]] = []
         while step := came[to]:
             shard, giver = step
             chain.append((shard, to))

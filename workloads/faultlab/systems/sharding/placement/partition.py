@@ -1,10 +1,10 @@
-"""The first map of a store: which shard owns what, by one of four ways of partitioning.
+"""Builds the first shard map of a store, by one of four partitioning schemes.
 
-    first_map(config.partitioning, config.shards, config.replicas, config.settings.nodes)
+    make_initial_map(config.partitioning, config.shards, config.replicas, config.settings.nodes)
 
-Shards and their groups are numbered from 1. Each way is a function of its own, from what was asked for to the
-regions: `range` keeps neighbours together, `hash` and `consistentHash` spread them, `directory` is a table in
-which any slot may be anywhere. What cannot be done is refused by a `PlacementError` that says what to write.
+Shards and their groups are numbered from 1. `range` keeps neighbouring keys together, `hash` and
+`consistentHash` spread them, and `directory` is a table in which any slot may be in any shard. Impossible
+settings raise a `PlacementError` that says what to write instead.
 """
 
 from collections.abc import Iterable, Sequence
@@ -21,7 +21,7 @@ from .space import PLACES, SLOTS, Space
 MAX_VIRTUAL_NODES = 1000
 """The limit per shard: more would not even out the shares, which consist of whole slots."""
 RANGES_PER_SHARD = 16
-"""How often each shard has its turn in a new directory. More would only make the map longer."""
+"""The number of ranges per shard in a new `directory` table. More would only make the map longer."""
 
 
 class PlacementError(ValueError):
@@ -35,8 +35,11 @@ def first_map(
     nodes: Sequence[NodeSettings],
     sample: Iterable[bytes] = (),
 ) -> ShardMap:
-    """The map of a store without data. `sample`: keys that it will have, for `range`; without them the split
-    points that are not given are guessed."""
+    """Returns the map of an empty store; raises PlacementError for impossible settings.
+
+    `sample` are typical keys, from which `range` partitioning takes its split points if none are given.
+    Without a sample they are guessed.
+    """
     if not 1 <= shards <= MAX_GROUPS:
         raise PlacementError(f"shards: {shards}: a store has from 1 to {MAX_GROUPS}; write one of these")
     names = [node.address.name for node in nodes]
@@ -47,21 +50,21 @@ def first_map(
             f"replicas: {replicas}: each needs a node of its own, and there are {len(names)} nodes; "
             + (f"write from 1 to {len(names)}, or add nodes" if names else "add nodes")
         )
-    known = {node.address.name: Node(node.address, node.capacity, settled=True) for node in nodes}
-    placed = assign(range(1, shards + 1), known, replicas)
+    node_records = {node.address.name: Node(node.address, node.capacity, settled=True) for node in nodes}
+    placement = assign(range(1, shards + 1), node_records, replicas)
     return ShardMap(
         version=1,
         space=space_of(partitioning),
         regions=first_regions(partitioning, shards, sample),
-        shards={shard: Shard(group=shard, nodes=members) for shard, members in placed.items()},
-        nodes=known,
+        shards={shard: Shard(group=shard, nodes=members) for shard, members in placement.items()},
+        nodes=node_records,
         last_shard=shards,
         last_group=shards,
     )
 
 
 def space_of(partitioning: Partitioning) -> Space:
-    """How keys become places."""
+    """Returns the mapping from keys to tokens that this partitioning uses."""
     return Space("keys") if partitioning.type == "range" else Space("slots", partitioning.hash_function)
 
 
@@ -82,19 +85,19 @@ def first_regions(
         case "consistentHash":
             return _by_ring(shards, partitioning.virtual_nodes)
         case "directory":
-            turn = max(1, SLOTS // (RANGES_PER_SHARD * shards))
-            return _regions([slot // turn % shards + 1 for slot in range(SLOTS)])
+            slots_per_range = max(1, SLOTS // (RANGES_PER_SHARD * shards))
+            return _regions([slot // slots_per_range % shards + 1 for slot in range(SLOTS)])
 
 
 def _regions(owners: Sequence[ShardId]) -> tuple[Region, ...]:
     """Builds regions from the owner of each slot."""
-    begins = [slot for slot in range(SLOTS) if slot == 0 or owners[slot] != owners[slot - 1]]
-    return tuple(Region(PLACES[slot] if slot else b"", owners[slot]) for slot in begins)
+    first_slots = [slot for slot in range(SLOTS) if slot == 0 or owners[slot] != owners[slot - 1]]
+    return tuple(Region(PLACES[slot] if slot else b"", owners[slot]) for slot in first_slots)
 
 
 @lru_cache(maxsize=16)
 def _by_ring(shards: int, virtual_nodes: int) -> tuple[Region, ...]:
-    """A slot belongs to the shard whose virtual node is the next on the ring."""
+    """Returns regions in which each slot belongs to the shard with the next virtual node on the ring."""
     if not 1 <= virtual_nodes <= MAX_VIRTUAL_NODES:
         raise PlacementError(
             f"virtualNodes: {virtual_nodes}: each shard needs from 1 to {MAX_VIRTUAL_NODES} points on the "
@@ -106,48 +109,55 @@ def _by_ring(shards: int, virtual_nodes: int) -> tuple[Region, ...]:
 
 
 def _split_points(given: Sequence[str], shards: int, sample: Iterable[bytes]) -> list[bytes]:
+    """Validates the given split points, and adds more until there are enough for `shards` shards."""
     points = [point.encode() for point in given]
     in_order = sorted({*points} - {b""})
     if points != in_order:
-        wanted = ", ".join(f'"{point.decode()}"' for point in in_order)
+        suggestion = ", ".join(f'"{point.decode()}"' for point in in_order)
         raise PlacementError(
-            f"splitPoints: shards would overlap or own nothing; write each point once, in order: [{wanted}]"
+            f"splitPoints: shards would overlap or own nothing; write each point once, in order:"
+            f" [{suggestion}]"
         )
     if len(points) >= shards:
         raise PlacementError(
             f"splitPoints: {len(points)} of them make {len(points) + 1} shards, not {shards}; write "
             f"`shards: {len(points) + 1}`, or fewer points"
         )
-    found = _fill_up(points or quantiles(sorted({*sample}), shards), shards)
-    if len(found) < shards - 1:
+    all_points = _fill_up(points or quantiles(sorted({*sample}), shards), shards)
+    if len(all_points) < shards - 1:
         raise PlacementError(
             f"splitPoints: there is no room for {shards} shards between points that are so near each other; "
             f"write {shards - 1} points, or fewer shards"
         )
-    return found
+    return all_points
 
 
 def _fill_up(points: Sequence[bytes], shards: int) -> list[bytes]:
-    """Cuts each range into the same number of shards, assuming that the given points divide the keys evenly.
-    A prefix common to all points is assumed to be common to all keys."""
+    """Returns `points` with guessed points in between, so that the ranges get similar numbers of shards.
+
+    Assumes that the given points divide the keys evenly, and that a prefix common to all points is common to
+    all keys.
+    """
     common = beginning(points[0], points[-1]) if len(points) > 1 else b""
     if points and points[0] == common:
         common = b""
     ends = [*(point[len(common) :] for point in points), None]
     alphabet = DIGITS if points and all(end is None or end.isdigit() for end in ends) else LETTERS
-    found: list[bytes] = []
+    all_points: list[bytes] = []
     start = b""
     for number, end in enumerate(ends):
         parts = shards // len(ends) + (number < shards % len(ends))
-        found += cuts(start, end, parts, alphabet)
+        all_points += cuts(start, end, parts, alphabet)
         if end is not None:
-            found.append(end)
+            all_points.append(end)
             start = end
-    return [common + point for point in found]
+    return [common + point for point in all_points]
 
 
 def quantiles(keys: Sequence[bytes], parts: int) -> list[bytes]:
-    """Returns split points that divide these sorted, distinct keys into equal parts. The points are
-    as short as can be. Fewer where there are fewer keys."""
-    cut = sorted({len(keys) * part // parts for part in range(1, parts)} - {0})
-    return [keys[at][: len(beginning(keys[at - 1], keys[at])) + 1] for at in cut]
+    """Returns the shortest split points that divide sorted, distinct keys into `parts` equal pieces.
+
+    Returns fewer points if there are too few keys.
+    """
+    indexes = sorted({len(keys) * part // parts for part in range(1, parts)} - {0})
+    return [keys[index][: len(beginning(keys[index - 1], keys[index])) + 1] for index in indexes]

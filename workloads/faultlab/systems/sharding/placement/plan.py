@@ -5,7 +5,7 @@ first few:
 
     steps = rebalance(map, loads)
     if not steps:
-        map = settle(map)       # every node has had its share; nodes that leave are empty and may go
+        map = mark_settled(map)   # every node has its share; leaving nodes are empty and can be removed
 
 Each plan continues from the current state, so a new directory leader can resume it.
 """
@@ -29,35 +29,39 @@ Step: TypeAlias = LeadElsewhere | MoveShard | PassPlaces
 
 
 def placement_of(shard_map: ShardMap) -> Placement:
-    """Which nodes hold which shard, the leader first."""
-    return {shard: where.nodes for shard, where in shard_map.shards.items()}
+    """Returns the nodes of each shard, leader first."""
+    return {shard: record.nodes for shard, record in shard_map.shards.items()}
 
 
 def plan(old: ShardMap | Placement, new: ShardMap | Placement) -> tuple[Step, ...]:
-    """All that is different, the least first: leaders, then nodes, then who owns which places. A shard of the
-    new one alone begins with a MoveShard; one of the old one alone ends when it owns nothing."""
+    """Returns the steps from `old` to `new`, cheapest first: leader changes, moves, then range transfers.
+
+    A shard that exists only in `new` begins with a MoveShard. A shard that exists only in `old` ends when it
+    owns nothing.
+    """
     before = placement_of(old) if isinstance(old, ShardMap) else old
     after = placement_of(new) if isinstance(new, ShardMap) else new
-    leads: list[Step] = []
+    leader_changes: list[Step] = []
     moves: list[Step] = []
     for shard, nodes in after.items():
-        had = before.get(shard, ())
-        if {*had} != {*nodes}:
+        old_nodes = before.get(shard, ())
+        if {*old_nodes} != {*nodes}:
             moves.append(MoveShard(shard, nodes))
-        elif had[:1] != nodes[:1]:
-            leads.append(LeadElsewhere(shard, nodes[0]))
+        elif old_nodes[:1] != nodes[:1]:
+            leader_changes.append(LeadElsewhere(shard, nodes[0]))
     if isinstance(old, ShardMap) and isinstance(new, ShardMap):
         moves += passages(old.regions, new.regions)
-    return (*leads, *moves)
+    return (*leader_changes, *moves)
 
 
 def rebalance(
     shard_map: ShardMap, loads: Mapping[ShardId, float] | None = None, replicas: int | None = None
 ) -> tuple[LeadElsewhere | MoveShard, ...]:
-    """Returns the remaining moves for nodes that joined, are leaving or are gone, smallest first. Empty while
-    moves are in progress. `replicas` defaults to the current number.
+    """Returns the remaining moves for nodes that joined, are leaving or are gone, least loaded shard first.
 
-    Leaders are changed once all shards are where they shall be, as each that moves gets the best leader."""
+    Returns nothing while moves are in progress. `replicas` defaults to the current number. Leader changes are
+    returned only once no shard has to move, because every moved shard gets the best leader anyway.
+    """
     nodes = {name: node for name, node in shard_map.nodes.items() if not node.leaving}
     if shard_map.moves or not nodes:
         return ()
@@ -73,7 +77,7 @@ def rebalance(
 
 
 def settle(shard_map: ShardMap) -> ShardMap:
-    """The same, with all nodes marked that have had their share; to be called when there is nothing to do."""
+    """Returns the map with all staying nodes marked as settled. Call it when `rebalance` returns nothing."""
     nodes = {
         name: msgspec.structs.replace(node, settled=not node.leaving)
         for name, node in shard_map.nodes.items()
@@ -82,12 +86,14 @@ def settle(shard_map: ShardMap) -> ShardMap:
 
 
 def split_place(shard_map: ShardMap, shard: ShardId, sample: Iterable[bytes] = ()) -> bytes | None:
-    """The place in the middle of what a shard owns: from there on it may become a shard of its own. With a
-    sample of keys, each as often as it was used, it halves these. None where there is but one place."""
+    """Returns the token in the middle of a shard, at which it can be split; None if it cannot be split.
+
+    With a `sample` of keys, in which each key occurs as often as it was used, the token halves the sample.
+    """
     find = shard_map.finder()
-    places = sorted(shard_map.space.place(key) for key in sample if find(key) == shard)
-    if places and places[0] != places[-1]:
-        return _halving(places, shorten=shard_map.space.kind == "keys")
+    tokens = sorted(shard_map.space.place(key) for key in sample if find(key) == shard)
+    if tokens and tokens[0] != tokens[-1]:
+        return _halving(tokens, shorten=shard_map.space.kind == "keys")
     if shard_map.space.kind == "keys":
         return _guessed_middle(shard_map.places_of(shard))
     slots = [PLACES[slot] for slot, owner in enumerate(shard_map.slot_owners()) if owner == shard]
@@ -95,13 +101,17 @@ def split_place(shard_map: ShardMap, shard: ShardId, sample: Iterable[bytes] = (
 
 
 def _halving(places: list[bytes], shorten: bool) -> bytes:
-    """The border between two of these that has most nearly as many before as behind."""
-    borders = (at for at in range(1, len(places)) if places[at - 1] != places[at])
-    at = min(borders, key=lambda at: abs(2 * at - len(places)))
-    return places[at][: len(beginning(places[at - 1], places[at])) + 1] if shorten else places[at]
+    """Returns the boundary between two different tokens that divides the sorted `tokens` most evenly.
+
+    With `shorten`, returns the shortest key that is such a boundary.
+    """
+    borders = (index for index in range(1, len(places)) if places[index - 1] != places[index])
+    index = min(borders, key=lambda index: abs(2 * index - len(places)))
+    return places[index][: len(beginning(places[index - 1], places[index])) + 1] if shorten else places[index]
 
 
 def _guessed_middle(owned: Intervals) -> bytes | None:
+    """Returns the start of the middle interval, or a guessed point inside it if their number is odd."""
     middle, odd = divmod(len(owned), 2)
     if not odd:
         return owned[middle].start if owned else None

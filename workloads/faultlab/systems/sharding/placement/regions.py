@@ -1,4 +1,4 @@
-"""Compares two divisions of the key space, and applies transfers of places to a division."""
+"""Compares two divisions of the token space into regions, and applies range transfers to a division."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -12,7 +12,7 @@ Regions: TypeAlias = tuple[Region, ...]
 
 
 class PassPlaces(NamedTuple):
-    """These places go from one shard to another."""
+    """The transfer of some token ranges from one shard to another."""
 
     source: ShardId
     target: ShardId
@@ -20,14 +20,15 @@ class PassPlaces(NamedTuple):
 
 
 def passed(regions: Sequence[Region], places: Intervals, to: ShardId) -> Regions:
-    """The division after reassigning these ranges to that shard."""
+    """Returns the regions after `ranges` have been given to the shard `to`."""
     owner = {region.start: region.shard for region in regions}
     begins, ends = {piece.start for piece in places}, {piece.end for piece in places if piece.end is not None}
-    pieces, had, inside = [], 0, False
+    pieces: list[Region] = []
+    old_owner, inside = 0, False
     for start in sorted({*owner, *begins, *ends}):
-        had = owner.get(start, had)
+        old_owner = owner.get(start, old_owner)
         inside = start in begins or (inside and start not in ends)
-        pieces.append(Region(start, to if inside else had))
+        pieces.append(Region(start, to if inside else old_owner))
     return joined(pieces)
 
 
@@ -37,14 +38,14 @@ def joined(regions: Sequence[Region]) -> Regions:
 
 
 def passages(old: Sequence[Region], new: Sequence[Region]) -> tuple[PassPlaces, ...]:
-    """Returns the places whose owner differs between the old and the new division."""
-    found: defaultdict[tuple[ShardId, ShardId], list[Interval]] = defaultdict(list)
-    owner = {region.start: region.shard for region in old}
-    owns = {region.start: region.shard for region in new}
-    borders = sorted({*owner, *owns})
-    had = has = 0
+    """Returns the ranges whose owner differs between `old` and `new`, grouped by source and target."""
+    transfers: defaultdict[tuple[ShardId, ShardId], list[Interval]] = defaultdict(list)
+    old_owners = {region.start: region.shard for region in old}
+    new_owners = {region.start: region.shard for region in new}
+    borders = sorted({*old_owners, *new_owners})
+    old_owner = new_owner = 0
     for start, end in zip(borders, [*borders[1:], None], strict=True):
-        had, has = owner.get(start, had), owns.get(start, has)
-        if had != has:
-            found[had, has].append(Interval(start, end))
-    return tuple(PassPlaces(source, target, union(pieces)) for (source, target), pieces in found.items())
+        old_owner, new_owner = old_owners.get(start, old_owner), new_owners.get(start, new_owner)
+        if old_owner != new_owner:
+            transfers[old_owner, new_owner].append(Interval(start, end))
+    return tuple(PassPlaces(source, target, union(pieces)) for (source, target), pieces in transfers.items())

@@ -1,8 +1,8 @@
-"""A ring on which members have many points each (virtual nodes); a place belongs to the next point.
+"""A consistent-hash ring. Each member has many points (virtual nodes), and a key belongs to the next point.
 
 Karger and others, "Consistent Hashing and Random Trees" (1997). A joining member takes a little from all
-others, a leaving one gives a little to each, and nothing else moves. The more points a member has, the more
-alike are the members' shares.
+others, a leaving member gives a little to each, and nothing else moves. The more points a member has, the
+more equal the members' shares are.
 """
 
 import hashlib
@@ -22,14 +22,14 @@ def position(name: bytes) -> int:
 
 
 class Ring(NamedTuple):
-    """Points in order, and whose they are."""
+    """The sorted positions of the ring's points, and the member that each belongs to."""
 
     positions: list[int]
     members: list[str]
-    """One more than positions: behind the last point the first one's member comes again."""
+    """Has one more element than `positions`: the first point's member is repeated, so that the ring wraps."""
 
     def owner(self, at: int) -> str:
-        """The owner of the first point at or after this position."""
+        """Returns the member of the first point at or after the position `at`."""
         return self.members[bisect_left(self.positions, at)]
 
 
@@ -38,9 +38,9 @@ def ring(members: Iterable[str], virtual_nodes: int) -> Ring:
     owners: dict[int, str] = {}
     for member in members:
         hashes = (
-            hashlib.blake2b(f"{member} #{n}".encode()).digest()
-            for n in range(0, virtual_nodes, _POINTS_OF_A_HASH)
+            hashlib.blake2b(f"{member} #{first_point}".encode()).digest()
+            for first_point in range(0, virtual_nodes, _POINTS_OF_A_HASH)
         )
         owners |= dict.fromkeys(unpack_from(f">{virtual_nodes}Q", b"".join(hashes)), member)
     positions = sorted(owners)
-    return Ring(positions, [owners[at] for at in (*positions, *positions[:1])])
+    return Ring(positions, [owners[point] for point in (*positions, *positions[:1])])

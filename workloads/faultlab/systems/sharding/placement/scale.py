@@ -11,7 +11,10 @@ GAIN = 0.01
 
 
 class Scale:
-    """Heat is load by what a node can serve; one without a limit serves as much as the largest."""
+    """The load of each shard and the capacity of each node.
+
+    A node's heat is its load divided by its capacity. A node without a limit counts as large as the largest.
+    """
 
     def __init__(
         self, nodes: Mapping[str, Node], shards: Iterable[ShardId], loads: Mapping[ShardId, float] | None
@@ -26,8 +29,8 @@ class Scale:
         self.size = {name: node.capacity or largest for name, node in nodes.items()}
         mean = sum(self.weights.values()) / (sum(self.size.values()) or 1.0)
         self.enough, self.gain = BOUND * mean, GAIN * mean
-        """Heat that no node need be below, and the least that a change must be good for."""
+        """The heat at which a node needs no relief, and the smallest relief that is worth a change."""
 
     def heaviest_first(self) -> list[ShardId]:
-        """All shards."""
+        """Returns all shards, sorted by descending load."""
         return sorted(self.weights, key=self.weights.__getitem__, reverse=True)

@@ -1,8 +1,8 @@
-"""The map of a store: who owns which places, which nodes hold which shard, and what is under way.
+"""The shard map: which shard owns which tokens, which nodes store each shard, and the moves in progress.
 
-There is one map. The directory, a Raft group of its own, keeps it and gives it a new version with each
-change; nodes and clients have copies, which may be old. Safety does not depend on these: a shard itself
-refuses what it does not own (store/ownership.py), and the sender then asks for a newer map.
+There is one map. The directory, a Raft group of its own, stores it and increments its version with each
+change. Nodes and clients have copies, which may be out of date. Safety does not depend on these copies: a
+shard refuses keys that it does not own (store/ownership.py), and the sender then fetches a newer map.
 """
 
 from bisect import bisect_left, bisect_right
@@ -19,13 +19,16 @@ from .intervals import Interval, Intervals, union
 from .space import HASHES, PLACES, SLOTS, Space, hashed_part
 
 MAX_GROUPS = 64
-"""Shards of one store, with those that are just being made."""
+"""The limit on a store's shards, including those that are being created."""
 
 ShardId: TypeAlias = int
 """A shard's public number, which it keeps when it moves."""
 GroupId: TypeAlias = int
-"""One Raft group: its nodes never change, and no number is used twice. 0 is the directory's. A shard that
-moves to other nodes continues in another group."""
+"""The number of a Raft group; 0 is the directory.
+
+A group's nodes never change, and its number is never reused. A shard that moves to other nodes continues in a
+new group.
+"""
 
 DIRECTORY: GroupId = 0
 
@@ -35,21 +38,24 @@ class Node(msgspec.Struct, frozen=True):
 
     address: PeerAddress
     capacity: float | None = None
-    """Operations a second that it serves; None: as many as it can."""
+    """The operations per second that the node can serve; None means unlimited."""
     leaving: bool = False
     """Whether the node is being drained and gets no new shards."""
     settled: bool = False
-    """It has got its share of the shards once. From then on only load, or a hand, brings it more. A node that
-    is to leave loses the mark, so that it gets its share again if it stays after all."""
+    """Whether the node has received its share of the shards.
+
+    From then on only load or a manual order gives it more. A leaving node loses this mark, so that it gets
+    its share again if it stays after all.
+    """
 
 
 class Replacement(msgspec.Struct, frozen=True):
-    """A node has lost its disk and was admitted with a new one (replacement/)."""
+    """Records that a node lost its disk and was admitted with a new one (replacement/)."""
 
     disk: str
-    """The uuid of the new one."""
+    """The uuid of the new disk."""
     version: int
-    """The version of the map that admitted it."""
+    """The version of the map that admitted the disk."""
     last_group: GroupId
     """An earlier disk may have voted in groups up to this one."""
 
@@ -59,25 +65,27 @@ class Shard(msgspec.Struct, frozen=True):
 
     group: GroupId
     nodes: tuple[str, ...]
-    """The names of the group's members. The first is to lead."""
+    """The names of the group's members. The first is the preferred leader."""
     readers: int = 0
-    """How many of the others answer reads as well."""
+    """The number of followers that serve reads too."""
 
 
 class Region(msgspec.Struct, frozen=True, array_like=True):
-    """Assigns the places from `start` up to the next region to `shard`."""
+    """Assigns the tokens from `start` up to the next region to `shard`."""
 
     start: bytes
     shard: ShardId
 
 
 class Move(msgspec.Struct, frozen=True):
-    """Places on their way from one group to another. Until it is over the map says who had them before."""
+    """A transfer of token ranges between groups. Until it is over, the map names the old owner."""
 
     id: int
     kind: Literal["move", "split", "merge"]
-    """`move`: all of a shard, to other nodes. `split`: a part of it, to a new shard. `merge`: all of it, to a
-    shard that is there."""
+    """`move`: a whole shard goes to other nodes.
+
+    `split`: some of its ranges become a new shard. `merge`: all its ranges go to an existing shard.
+    """
     source: ShardId
     target: ShardId
     """The receiving shard; for `move`, the same as the source."""
@@ -86,31 +94,37 @@ class Move(msgspec.Struct, frozen=True):
     nodes: tuple[str, ...]
     """The nodes of the target group."""
     places: tuple[Interval, ...]
+    """The token ranges that move."""
     reason: str = ""
-    """In a sentence."""
+    """A sentence that explains to users why the move was started."""
     cancelled: bool = False
-    """Its cancellation was requested."""
+    """Whether the move's cancellation was requested."""
 
 
 class SubSharded(msgspec.Struct, frozen=True, tag="subSharded"):
-    """A hot counter is counted in several places: each write goes to one of `parts`, a read adds them up."""
+    """The rule for a sub-sharded counter: each write goes to one of `parts` keys, and a read adds them up."""
 
     key: bytes
     parts: int
     written: bool = True
-    """False once the heat has gone: writes go to the key itself again, reads still add up."""
+    """False once the counter has cooled down.
+
+    Writes then go to the key itself again, but reads still add up.
+    """
 
 
 class Cached(msgspec.Struct, frozen=True, tag="cached"):
-    """Any node answers reads of a hot key from a cache that is at most `for_ms` old."""
+    """The rule that lets any node serve reads of a hot key from a cache that is at most `for_ms` old."""
 
     key: bytes
     for_ms: int
 
 
 class Scattered(msgspec.Struct, frozen=True, tag="scattered"):
-    """New keys that would all go to the end of a range get a hash in front: those that begin with `prefix`
-    and are not before `first`."""
+    """The rule that spreads sequential keys by giving each one of `parts` hash prefixes.
+
+    It applies to the keys that begin with `prefix` and do not sort before `first`.
+    """
 
     prefix: bytes
     first: bytes
@@ -122,19 +136,21 @@ KeyRule: TypeAlias = SubSharded | Cached | Scattered
 
 
 class ShardMap(msgspec.Struct, frozen=True):
-    """One version of it. Immutable: `msgspec.structs.replace` makes the next."""
+    """One version of the shard map. It is immutable; directory/changes.py creates the next version."""
 
     version: int
     space: Space
     regions: tuple[Region, ...]
-    """In order; the first starts with b""."""
+    """The regions in ascending order. The first starts at b""."""
     shards: dict[ShardId, Shard]
     nodes: dict[str, Node]
     moves: tuple[Move, ...] = ()
     rules: tuple[KeyRule, ...] = ()
     counted_since: dict[bytes, int] = {}
-    """By the key of each counter in parts: the version that brought the rule. Its shard's leader must know
-    that version (store/ownership.py)."""
+    """The map version that introduced each sub-sharded counter's rule, by key.
+
+    The leader of the key's shard must know that version (store/ownership.py).
+    """
     last_shard: ShardId = 0
     """The highest number that a shard has ever had."""
     last_group: GroupId = 0
@@ -142,9 +158,12 @@ class ShardMap(msgspec.Struct, frozen=True):
     mitigation: Mitigation = Mitigation()
     """The settings for hot-spot mitigation."""
     readers: int = 0
-    """How many followers of every shard answer reads, whether it is hot or not."""
+    """The number of followers of every shard that serve reads, whether the shard is hot or not."""
     replacements: dict[str, Replacement] | msgspec.UnsetType = msgspec.UNSET
-    """The latest of each node. Not encoded until there is one: older versions compare maps by their bytes."""
+    """Each node's latest replacement.
+
+    Omitted while there is none, because older versions compare maps by their bytes.
+    """
 
     @property
     def replaced(self) -> dict[str, Replacement]:
@@ -152,7 +171,7 @@ class ShardMap(msgspec.Struct, frozen=True):
         return {} if self.replacements is msgspec.UNSET else self.replacements
 
     def places_of(self, shard: ShardId) -> Intervals:
-        """Returns the places that a shard owns."""
+        """Returns the token ranges that a shard owns."""
         ends = [*(region.start for region in self.regions[1:]), None]
         return union(
             Interval(region.start, end)
@@ -161,13 +180,18 @@ class ShardMap(msgspec.Struct, frozen=True):
         )
 
     def groups_of(self, node: str) -> dict[GroupId, tuple[str, ...]]:
-        """The groups that a node is a member of, and all their members; without the directory."""
+        """Returns the members of each group that the node belongs to, including move targets but not the
+        directory.
+        """
         groups = {shard.group: shard.nodes for shard in self.shards.values()}
         groups |= {move.target_group: move.nodes for move in self.moves}
         return {group: nodes for group, nodes in groups.items() if node in nodes}
 
     def finder(self) -> Callable[[bytes], ShardId]:
-        """Builds the key-to-shard lookup; made once per version, because every request uses it."""
+        """Returns a function from a key to its shard.
+
+        Build it once per version, since every request uses it.
+        """
         if self.space.kind == "slots":
             return partial(_by_slot, HASHES[self.space.hash], self.slot_owners())
         starts = [region.start for region in self.regions]
@@ -175,7 +199,7 @@ class ShardMap(msgspec.Struct, frozen=True):
         return lambda key: owners[bisect_right(starts, key) - 1]
 
     def slot_owners(self) -> list[ShardId]:
-        """The shard of each slot."""
+        """Returns the shard of each slot, indexed by slot number."""
         owners: list[ShardId] = []
         borders = [bisect_left(PLACES, region.start) for region in self.regions]
         for region, start, end in zip(self.regions, borders, [*borders[1:], SLOTS], strict=True):

@@ -1,8 +1,8 @@
-"""Maps a key to its place in an ordered space, of which each shard owns ranges.
+"""Maps a key to its *token*: its position in an ordered space, of which each shard owns ranges.
 
-Places are bytes, compared as bytes. With range partitioning the place of a key is the key itself, so that
-neighbours stay together. With all others it is the number of one of 16,384 slots, two bytes long, that a hash
-of the key says; `crc16` is what Redis Cluster uses, so that its clients find their way.
+Tokens are bytes, and are compared as bytes. With range partitioning a key's token is the key itself, so that
+neighbouring keys stay together. Otherwise the token is the two-byte number of one of 16,384 slots, chosen by
+a hash of the key. `crc16` is the hash of Redis Cluster, so its clients can compute the slots themselves.
 """
 
 import hashlib
@@ -37,31 +37,33 @@ def _blake2b(data: bytes) -> int:
 HASHES: Mapping[HashName, Callable[[bytes], int]] = MappingProxyType(
     {"crc16": _crc16, "crc32": _crc32, "blake2b": _blake2b}
 )
-"""From bytes to a slot."""
+"""The functions that hash bytes to a slot number, by name."""
 
 PLACES = tuple(slot.to_bytes(2) for slot in range(SLOTS))
-"""The place of each slot."""
+"""The token of each slot."""
 
 
 class Space(msgspec.Struct, frozen=True, array_like=True):
-    """How keys become places. It never changes while a store has data."""
+    """The mapping from keys to tokens. It never changes while a store has data."""
 
     kind: Literal["keys", "slots"] = "slots"
     hash: HashName = "crc16"
-    """Applies to `slots`."""
+    """The hash function, which is used only if `kind` is `slots`."""
 
     def slot(self, key: bytes) -> int:
-        """The slot of a key; of `slots` only."""
+        """Returns the key's slot number. Meaningful only if `kind` is `slots`."""
         return HASHES[self.hash](hashed_part(key))
 
     def place(self, key: bytes) -> bytes:
-        """Returns the key's place."""
+        """Returns the key's token."""
         return key if self.kind == "keys" else PLACES[self.slot(key)]
 
 
 def hashed_part(key: bytes) -> bytes:
-    """Returns the key's hash tag (the contents of its first braces, if any), or else the whole key. So
-    clients can keep keys together, as with Redis Cluster."""
+    """Returns the contents of the key's first braces, or the whole key if it has none or they are empty.
+
+    As in Redis Cluster, this lets clients keep related keys in one slot.
+    """
     start = key.find(b"{")
     if start < 0:
         return key
@@ -70,6 +72,6 @@ def hashed_part(key: bytes) -> bytes:
 
 
 def behind_all(prefix: bytes) -> bytes | None:
-    """The first key behind all that begin with it; None where there is none."""
+    """Returns the smallest key after all keys that begin with `prefix`; None if there is no such key."""
     stem = prefix.rstrip(b"\xff")
     return stem[:-1] + bytes((stem[-1] + 1,)) if stem else None

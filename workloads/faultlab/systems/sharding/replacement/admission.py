@@ -1,4 +1,4 @@
-"""When the directory admits a node's new disk. Pure."""
+"""Decides when the directory admits a node's new disk. Does no I/O."""
 
 from collections.abc import Collection, Mapping
 
@@ -11,13 +11,14 @@ from ..placement.shard_map import Replacement, ShardId, ShardMap
 def admission_problem(
     current: ShardMap, node: str, absent: Collection[str], leaders: Mapping[ShardId, str]
 ) -> str | None:
-    """Why the other nodes cannot restore all of this node's shards; None if they can.
+    """Returns why the other nodes cannot restore all of this node's shards, or None if they can.
 
     Admission retires the old disk for good, so it waits while that disk may be the only way to recover a
-    shard. `absent`: nodes that are unreachable or have lost their disks too.
+    shard. `absent` are the nodes that are unreachable or have lost their disks too.
     """
-    groups = [(shard, where.nodes) for shard, where in current.shards.items()]
-    for shard, nodes in (*groups, *((move.target, move.nodes) for move in current.moves)):
+    groups = [(shard, placement.nodes) for shard, placement in current.shards.items()]
+    move_targets = [(move.target, move.nodes) for move in current.moves]
+    for shard, nodes in groups + move_targets:
         if node not in nodes:
             continue
         missing = [name for name in nodes if name == node or name in absent]
@@ -32,6 +33,6 @@ def admission_problem(
 
 
 def admit(current: ShardMap, node: str, disk: str) -> ShardMap:
-    """The next map, in which `disk` has replaced the node's earlier ones."""
+    """Returns the next map, in which `disk` has replaced the node's earlier disks."""
     replacement = Replacement(disk, current.version + 1, current.last_group)
     return next_version(current, replacements={**current.replaced, node: replacement})

@@ -1,7 +1,7 @@
-"""Which data a node starts with, and which disks its peers accept.
+"""Decides which data a node starts with, and which disks its peers accept.
 
-A node's first data is in DATA_DIR/NAME, that of replacements in DATA_DIR/NAME#1, NAME#2 and so on. Earlier
-directories are never deleted.
+A node's first data is in DATA_DIR/NAME, and that of its replacements in DATA_DIR/NAME#1, NAME#2 and so on.
+Earlier directories are never deleted.
 """
 
 from collections.abc import Mapping
@@ -15,29 +15,29 @@ _REPLACEMENT = "replacement-"
 
 
 def current_directory(files: FileSystem, data_dir: Path, node: str) -> str:
-    """The name of the directory with the node's latest data."""
-    own = [entry for entry in list_if_there(files, data_dir) if name_of(entry) == node]
+    """Returns the name of the directory with the node's latest data."""
+    own = [name for name in list_if_there(files, data_dir) if name_of(name) == node]
     return max((node, *own), key=age_of)
 
 
 def begin_replacement(files: FileSystem, data_dir: Path, node: str) -> None:
-    """Makes the node's next start that of an empty replacement. Raises OSError."""
+    """Creates a new directory, so that the node next starts as an empty replacement. Raises OSError."""
     files.make_directories(data_dir / id_at(node, age_of(current_directory(files, data_dir, node)) + 1))
     files.sync_directory(data_dir)
 
 
 def disk_uuid(directory: str, random_part: str) -> str:
-    """The uuid for a new log in `directory`; it shows peers whether the disk is a replacement."""
+    """Returns the uuid for a new log in `directory`. It shows peers whether the disk is a replacement."""
     return _REPLACEMENT + random_part if age_of(directory) else random_part
 
 
 def is_replacement(uuid: str) -> bool:
-    """Whether the node with this disk knows that it must not use the ids of an earlier one."""
+    """Returns whether the uuid is that of a replacement, whose node will not reuse an earlier disk's ids."""
     return uuid.startswith(_REPLACEMENT)
 
 
 def check_disk(known: Mapping[str, str], node: str, uuid: str) -> str | None:
-    """Why a peer with this disk is refused; None if it is accepted."""
+    """Returns why a peer with this disk is refused, or None if it is accepted."""
     if is_replacement(uuid) or known.get(node, uuid) == uuid:
         return None
     return f"{node} has lost its data: it is known with the disk {known[node]}, and now has {uuid}"

@@ -1,4 +1,4 @@
-"""One node's part in replacements: as the replacement, as the directory's leader, as a group's leader."""
+"""One node's roles in a replacement: as the replaced node, the directory's leader and a group's leader."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -24,14 +24,14 @@ from .repair import repair
 
 
 class _Request(msgspec.Struct, tag="request"):
-    """A replacement asks to be admitted."""
+    """A replacement's request to be admitted."""
 
     disk: str
     map_version: int
 
 
 class _Postponed(msgspec.Struct, tag="postponed"):
-    """Why it is not admitted yet."""
+    """The directory's reason for not admitting a replacement yet."""
 
     reason: str
 
@@ -47,7 +47,7 @@ _decode = msgspec.msgpack.Decoder(_Request | _Postponed | _KnownDisks).decode
 
 @dataclass
 class Rejoin:
-    """Keeps nothing that has to survive a restart."""
+    """Runs the replacement protocol on one node. Has no state that must survive a restart."""
 
     shared: Shared
     groups: Mapping[GroupId, GroupMember]
@@ -58,11 +58,11 @@ class Rejoin:
     version_of: Callable[[str], int | None]
     _postponed: str | None = None
     _requested_s: dict[str, float] = field(default_factory=dict)
-    """When each waiting replacement asked last."""
+    """When each waiting replacement last requested admission."""
 
     @property
     def admitted(self) -> bool:
-        """Whether the map has this disk as the node's. Only then may the node join groups."""
+        """Whether the map accepts this disk as the node's. Only then may the node join groups."""
         current, disk = self.maps.current, self.shared.log.uuid
         replacement = None if current is None else current.replaced.get(self.shared.node)
         return not is_replacement(disk) if replacement is None else replacement.disk == disk
@@ -75,14 +75,15 @@ class Rejoin:
         return not is_replacement(self.shared.log.uuid) or 0 < self._admitted_by() <= self.maps.version
 
     def founding(self, current: ShardMap, group: GroupId, nodes: tuple[str, ...]) -> Founding:
-        """How this node, once admitted, begins its membership of a group."""
+        """Returns how this admitted node joins a group: as a replacement in older groups, else as
+        a founder."""
         replacement = current.replaced.get(self.shared.node)
         if replacement is not None and group <= replacement.last_group:
             return Founding(replacement.version, Configuration())
         return Founding(current.version, Configuration(nodes))
 
     def waiting_for(self) -> str | None:
-        """Why this node is not a full member yet; None if it is."""
+        """Returns why this node is not a full member yet, or None if it is."""
         if not self.admitted:
             nodes = ", ".join(self.maps.members_of(DIRECTORY))
             reason = self._postponed or f"no answer from the directory, which needs a majority of {nodes}"
@@ -103,10 +104,13 @@ class Rejoin:
         for group, member in self.groups.items():
             if member.leads:
                 nodes = self.maps.members_of(group)
-                repair(member, {name: each for name, each in current.replaced.items() if name in nodes})
+                repair(
+                    member,
+                    {name: replacement for name, replacement in current.replaced.items() if name in nodes},
+                )
 
     def remember(self, peer: str, uuid: str) -> None:
-        """Stores the first disk that a peer is known with."""
+        """Stores the uuid of a peer's disk, unless one is known already."""
         if peer != self.shared.node and peer not in self.shared.log.known_peers:
             self.shared.log.add_peer(peer, uuid)
 
@@ -115,7 +119,7 @@ class Rejoin:
         self._send(peer, _KnownDisks(self.shared.log.known_peers))
 
     def received(self, peer: str, data: bytes) -> None:
-        """A control message; raises ProtocolError."""
+        """Handles a control message from `peer`; raises ProtocolError if it is malformed."""
         try:
             message = _decode(data)
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
@@ -131,18 +135,21 @@ class Rejoin:
                     self.remember(name, uuid)
 
     def _admitted_by(self) -> int:
-        """A map version that had admitted this disk, as its log proves; 0 if there is none. After a restart
-        the node may see older maps first."""
+        """Returns a map version that, as the log proves, had admitted this disk; 0 if there is none.
+
+        After a restart the node may see older maps first.
+        """
         log = self.shared.log
         return max((log.version, *(founding.version for founding in log.groups.values())))
 
     def _consider(self, node: str, request: _Request) -> None:
+        """Admits or postpones a node's new disk, if this node leads the directory."""
         current, directory = self.maps.current, self.groups.get(DIRECTORY)
         if current is None or directory is None or not directory.leads:
             return
-        before = current.replaced.get(node)
-        # A delayed request of a disk that has been lost in turn must not retire its successor.
-        if before is not None and (before.disk == request.disk or request.map_version < before.version):
+        previous = current.replaced.get(node)
+        # A delayed request from a disk that has since been lost too must not retire its successor.
+        if previous is not None and (previous.disk == request.disk or request.map_version < previous.version):
             return
         now_s = self._requested_s[node] = self.shared.timer.time()
         absent = {name for name, at_s in self._requested_s.items() if now_s - at_s < STALE_S}
@@ -154,14 +161,14 @@ class Rejoin:
             self._send(node, _Postponed(problem))
             return
 
-        def changed(done: bool) -> None:
+        def on_done(done: bool) -> None:
             if done:
                 message = f"admits {node} with a new disk: it votes again once it has copied its shards"
                 self.emitter.emit(
                     "NodeReplaced", message, index=current.version + 1, detail=node, facts=Replacement(node)
                 )
 
-        self.controller.change(admit(current, node, request.disk), changed)
+        self.controller.change(admit(current, node, request.disk), on_done)
 
     def _send(self, peer: str, message: msgspec.Struct) -> None:
         self.shared.links.outbox(peer).urgent += (CONTROL, msgspec.msgpack.encode(message))

@@ -1,4 +1,5 @@
-"""A group's leader swaps the id of a lost disk for that of its replacement (Ongaro's thesis, chapter 4)."""
+"""Lets a group's leader swap the id of a lost disk for that of its replacement (Ongaro's thesis,
+chapter 4)."""
 
 from collections.abc import Mapping
 from contextlib import suppress
@@ -14,12 +15,19 @@ from ..placement.shard_map import Replacement
 
 
 def repair(leader: GroupMember, replaced: Mapping[str, Replacement]) -> None:
-    """Proposes the next membership change, if one is due. `replaced`: of the group's nodes."""
+    """Proposes the group's next membership change, if one is due.
+
+    `replaced` contains the replacements of the group's nodes.
+    """
     core = leader.node.core
-    wanted = {name: each.version for name, each in replaced.items() if leader.group <= each.last_group}
-    if not wanted or core.configuration.joint or core.configuration_index > core.commit:
+    versions = {
+        name: replacement.version
+        for name, replacement in replaced.items()
+        if leader.group <= replacement.last_group
+    }
+    if not versions or core.configuration.joint or core.configuration_index > core.commit:
         return
-    target = _next_configuration(core, leader.node.member_id, wanted)
+    target = _next_configuration(core, leader.node.member_id, versions)
     if target is not None:
         with suppress(Busy):  # during a leadership transfer; the next leader continues
             core.propose_configuration(target)
@@ -27,20 +35,26 @@ def repair(leader: GroupMember, replaced: Mapping[str, Replacement]) -> None:
 
 
 def _next_configuration(core: Raft, leader: NodeId, wanted: Mapping[str, int]) -> Configuration | None:
+    """Returns the configuration that removes lost ids, adds their replacements or promotes them; else None.
+
+    `versions` gives the N of each replaced node's new id, `name#N`.
+    """
     current = core.configuration
-    # Only older ids: this leader's map may be behind its group's log.
+    # Remove only older ids, because this leader's map may lag behind its group's log.
     lost = {member for member in current.members if age_of(member) < wanted.get(name_of(member), 0)}
     if lost:
         voters = tuple(voter for voter in current.voters if voter not in lost)
         if len({leader, *core.following}.intersection(voters)) < majority(len(voters)):
             return None
-        return Configuration(voters, (), tuple(each for each in current.learners if each not in lost))
+        return Configuration(
+            voters, (), tuple(learner for learner in current.learners if learner not in lost)
+        )
     missing = sorted(wanted.keys() - set(map(name_of, current.members)))
     if missing:
         added = (id_at(name, wanted[name]) for name in missing)
         return Configuration(current.voters, (), (*current.learners, *added))
-    ready = core.learners_caught_up
-    if ready:
-        behind = tuple(each for each in current.learners if each not in ready)
-        return Configuration((*current.voters, *sorted(ready)), (), behind)
+    caught_up = core.learners_caught_up
+    if caught_up:
+        behind = tuple(learner for learner in current.learners if learner not in caught_up)
+        return Configuration((*current.voters, *sorted(caught_up)), (), behind)
     return None

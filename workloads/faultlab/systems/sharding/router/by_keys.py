@@ -1,9 +1,10 @@
-"""Splits a multi-key command by shard, sends the parts in parallel and merges the replies.
+"""Splits a multi-key command by shard, sends the pieces in parallel and merges the replies.
 
-Each shard does its part at a time of its own: what is atomic in one shard is not across them.
+Each shard executes its piece at a different time, so the command is atomic only within each shard.
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 import msgspec
@@ -23,22 +24,23 @@ from .rule_book import KNOWING
 _encode = msgspec.msgpack.Encoder().encode
 
 Word = tuple[bytes, ...]
-"""A key, with its value where the command has one."""
+"""The arguments of a command for one key: the key, and its value if the command has one."""
 
 
 def _values(words: Sequence[Word], answers: Sequence[tuple[Sequence[int], Result]]) -> Result:
+    """Returns the values from all shards in the order of the request's keys."""
     values: list[Result] = [None] * len(words)
     size = 0
-    for places, answer in answers:
-        assert isinstance(answer, list)
-        for at, value in zip(places, answer, strict=True):
-            values[at] = value
+    for positions, reply in answers:
+        assert isinstance(reply, list)
+        for position, value in zip(positions, reply, strict=True):
+            values[position] = value
             size += len(value) if isinstance(value, bytes) else 0
     return values if size <= MAX_REPLY_BYTES else REPLY_TOO_LONG
 
 
 def _sum(_words: Sequence[Word], answers: Sequence[tuple[Sequence[int], Result]]) -> Result:
-    return sum(answer for _, answer in answers if isinstance(answer, int))
+    return sum(reply for _, reply in answers if isinstance(reply, int))
 
 
 def _ok(_words: Sequence[Word], _answers: Sequence[tuple[Sequence[int], Result]]) -> Result:
@@ -51,7 +53,7 @@ PUT_TOGETHER: Mapping[int, Callable[[Sequence[Word], Sequence[tuple[Sequence[int
     Op.DEL: _sum,
     Op.MSET: _ok,
 }
-"""By op: the whole answer from those of the shards, each with the places of its words among all."""
+"""The function that merges the shards' replies, by op. Each reply comes with the positions of its keys."""
 
 
 class Shards(NamedTuple):
@@ -63,15 +65,15 @@ class Shards(NamedTuple):
 
 
 def shard_name(maps: Maps, group: GroupId | None) -> str:
-    """Returns a human-readable name for the shard."""
+    """Returns a name for the group's shard, for use in error replies."""
     current = maps.current
     shards = {} if current is None else current.shards
-    named = (f"shard {shard}" for shard, where in shards.items() if where.group == group)
-    return next(named, f"group {group}" if group else "one that is moving")
+    names = (f"shard {shard}" for shard, placement in shards.items() if placement.group == group)
+    return next(names, f"group {group}" if group else "one that is moving")
 
 
 class _Part:
-    """The place of one shard's answer."""
+    """The slot that receives one shard's reply."""
 
     __slots__ = ("_at", "_group", "_job")
 
@@ -86,7 +88,7 @@ class _Part:
 
 
 class ByKeys:
-    """One such request."""
+    """One multi-key request in progress."""
 
     def __init__(
         self,
@@ -98,8 +100,12 @@ class ByKeys:
         *,
         knowing: bool = False,
     ) -> None:
-        """`words`: the keys, or pairs of key and value, each key once if it is a write. `knowing`: these are
-        names that a rule has made, for which there is no other."""
+        """Prepares the request, which `start` sends.
+
+        `key_args` are the keys, or pairs of key and value; in a write each key occurs once. `rule_applied`
+        says that the keys are stored names which a key rule has produced, so that no rule is applied to them
+        again.
+        """
         self._head = KNOWING if knowing else b""
         self._shards = shards
         self._kind = kind
@@ -111,30 +117,30 @@ class ByKeys:
         self._waiting = 0
 
     def start(self) -> None:
-        """Asks each shard that has some of the keys."""
+        """Sends a command to each shard that has some of the keys."""
         by_group: dict[GroupId | None, list[int]] = {}
-        ruled: list[int] = []
+        with_rule: list[int] = []
         book = self._shards.router.book
-        for at, word in enumerate(self._words):
-            if book and not self._head and book.has(word[0]):
-                ruled.append(at)
+        for position, args in enumerate(self._words):
+            if book and not self._head and book.has(args[0]):
+                with_rule.append(position)
             else:
-                by_group.setdefault(self._shards.maps.group_of(word[0]), []).append(at)
+                by_group.setdefault(self._shards.maps.group_of(args[0]), []).append(position)
         deadline_s = self._shards.time_s() + TIMEOUT_S
-        self._waiting = len(by_group) + bool(ruled)
-        if ruled:
-            self._send_each(ruled)
-        for group, places in by_group.items():
-            part = _Part(self, group, places)
+        self._waiting = len(by_group) + bool(with_rule)
+        if with_rule:
+            self._send_each(with_rule)
+        for group, positions in by_group.items():
+            slot = _Part(self, group, positions)
             if group is None:
-                part.resolve(unavailable_error(self._shards.maps, None), None, None)
+                slot.resolve(unavailable_error(self._shards.maps, None), None, None)
             else:
-                self._shards.router.send_part(group, self._kind, self._command(places), part, deadline_s)
+                self._shards.router.send_part(group, self._kind, self._command(positions), slot, deadline_s)
 
     def answered(
         self, group: GroupId | None, places: list[int], result: Result, member: str | None, term: int | None
     ) -> None:
-        """One shard has answered, or will not."""
+        """Records one shard's reply or error, and replies to the client after the last one."""
         if isinstance(result, str) and result.startswith("-"):
             if result.startswith(ELSEWHERE):
                 self._send_each(places)
@@ -144,22 +150,26 @@ class ByKeys:
             self._answers.append((places, result))
         self._waiting -= 1
         if not self._waiting:
-            alone = len(self._answers) == 1
-            self._slot.resolve(self._whole(), member if alone else None, term if alone else None)
+            is_single_shard = len(self._answers) == 1
+            self._slot.resolve(
+                self._whole(), member if is_single_shard else None, term if is_single_shard else None
+            )
 
     def _send_each(self, places: list[int]) -> None:
         """Routes the keys one by one, because some have moved or have hot-key rules."""
         self._waiting += len(places) - 1
-        for at in places:
-            part = _Part(self, None, [at])
-            self._shards.router.submit(self._kind, self._command([at]), self._words[at][0], part)
+        for position in places:
+            slot = _Part(self, None, [position])
+            self._shards.router.submit(self._kind, self._command([position]), self._words[position][0], slot)
 
     def _command(self, places: list[int]) -> bytes:
-        return self._head + _encode((self._op, *[part for at in places for part in self._words[at]]))
+        args = chain.from_iterable(self._words[position] for position in places)
+        return self._head + _encode((self._op, *args))
 
     def _whole(self) -> Result:
+        """Returns the merged reply, or an error that names the shards which failed."""
         if not self._failures:
             return PUT_TOGETHER[self._op](self._words, self._answers)
-        asked = len(self._answers) + len(self._failures)
+        shard_count = len(self._answers) + len(self._failures)
         describe_failure = read_failed if self._kind is Kind.READ else write_failed
-        return describe_failure(self._failures, asked)
+        return describe_failure(self._failures, shard_count)

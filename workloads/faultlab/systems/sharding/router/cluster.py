@@ -1,6 +1,7 @@
-"""CLUSTER and its subcommands, as far as clients of Redis Cluster ask for them."""
+"""The subcommands of CLUSTER that clients of Redis Cluster use."""
 
 from collections.abc import Callable, Mapping
+from itertools import chain
 from typing import Any
 
 from faultlab.runtime.resp.encoder import Result, error_line
@@ -15,18 +16,19 @@ NO_SLOTS = error_line(
 
 
 def answer(topology: Topology, args: list[Any]) -> Result:
-    """Answers CLUSTER with these arguments; commands.py has checked their number."""
+    """Returns the reply to CLUSTER with these arguments; commands.py has checked their number."""
     if not topology.speaks_slots:
         return NO_SLOTS
     return SUBCOMMANDS[args[0]][1](topology, args[1:])
 
 
 def _slots(topology: Topology, _args: list[Any]) -> Result:
-    return [
-        [first, last, *[_node(topology, name) for name in part.nodes]]
-        for part in topology.parts()
-        for first, last in part.slots
-    ]
+    rows: list[Result] = []
+    for shard in topology.parts():
+        for first, last in shard.slots:
+            nodes = [_node(topology, name) for name in shard.nodes]
+            rows.append([first, last, *nodes])
+    return rows
 
 
 def _node(topology: Topology, name: str) -> Result:
@@ -35,13 +37,12 @@ def _node(topology: Topology, name: str) -> Result:
 
 
 def _shards(topology: Topology, _args: list[Any]) -> Result:
-    return [
-        {
-            "slots": [border for piece in part.slots for border in piece],
-            "nodes": [_member(topology, name, leads=not at) for at, name in enumerate(part.nodes)],
-        }
-        for part in topology.parts()
-    ]
+    shards: list[Result] = []
+    for shard in topology.parts():
+        borders: list[Result] = list(chain.from_iterable(shard.slots))
+        nodes = [_member(topology, name, leads=position == 0) for position, name in enumerate(shard.nodes)]
+        shards.append({"slots": borders, "nodes": nodes})
+    return shards
 
 
 def _member(topology: Topology, name: str, *, leads: bool) -> Result:
@@ -58,24 +59,31 @@ def _member(topology: Topology, name: str, *, leads: bool) -> Result:
 
 
 def _nodes(topology: Topology, _args: list[Any]) -> Result:
-    """A line for each node that leads a shard. A node that leads some and answers reads of others is one that
-    leads: Redis has no word for both."""
-    led: dict[str, list[str]] = {}
-    for part in topology.parts():
-        pieces = (f"{first}-{last}" if first < last else f"{first}" for first, last in part.slots)
-        led.setdefault(part.nodes[0], []).extend(pieces)
-    lines = []
-    for name, slots in led.items():
+    """Returns a line for each node that leads a shard.
+
+    A node that leads some shards and serves reads of others is listed as a master, because Redis has no role
+    for both.
+    """
+    slots_by_leader: dict[str, list[str]] = {}
+    for shard in topology.parts():
+        pieces = (f"{first}-{last}" if first < last else f"{first}" for first, last in shard.slots)
+        slots_by_leader.setdefault(shard.nodes[0], []).extend(pieces)
+    lines: list[str] = []
+    for name, slots in slots_by_leader.items():
         host, port = topology.address(name) or ("", 0)
         flags = "myself,master" if name == topology.node else "master"
-        where = f"{id_of(name).decode()} {host}:{port}@{port} {flags}"
-        lines.append(f"{where} - 0 0 1 connected {' '.join(slots)}\n")
+        head = f"{id_of(name).decode()} {host}:{port}@{port} {flags}"
+        lines.append(f"{head} - 0 0 1 connected {' '.join(slots)}\n")
     return "".join(lines).encode()
 
 
 def _info(topology: Topology, _args: list[Any]) -> Result:
-    parts = list(topology.parts())
-    slots = sum(last - first + 1 for part in parts for first, last in part.slots)
+    shards = list(topology.parts())
+    slots = 0
+    nodes: set[str] = set()
+    for shard in shards:
+        slots += sum(last - first + 1 for first, last in shard.slots)
+        nodes.update(shard.nodes)
     fields = {
         "cluster_enabled": 1,
         "cluster_state": "ok" if slots == SLOTS else "fail",
@@ -83,8 +91,8 @@ def _info(topology: Topology, _args: list[Any]) -> Result:
         "cluster_slots_ok": slots,
         "cluster_slots_pfail": 0,
         "cluster_slots_fail": 0,
-        "cluster_known_nodes": len({name for part in parts for name in part.nodes}),
-        "cluster_size": len({part.nodes[0] for part in parts}),
+        "cluster_known_nodes": len(nodes),
+        "cluster_size": len({shard.nodes[0] for shard in shards}),
     }
     return "".join(f"{name}:{value}\r\n" for name, value in fields.items()).encode()
 
@@ -105,4 +113,4 @@ SUBCOMMANDS: Mapping[bytes, tuple[int, Callable[[Topology, list[Any]], Result]]]
     b"MYID": (0, _my_id),
     b"KEYSLOT": (1, _key_slot),
 }
-"""With the number of their arguments. COUNTKEYSINSLOT has to ask a shard (scatter_gather.py)."""
+"""Each subcommand's number of arguments and function. COUNTKEYSINSLOT queries a shard (scatter_gather.py)."""

@@ -6,7 +6,7 @@ from faultlab.runtime.resp.encoder import Result
 
 
 class Then:
-    """A slot that calls back."""
+    """A reply slot that passes its result to a callback."""
 
     __slots__ = ("_call",)
 
@@ -20,5 +20,5 @@ class Then:
 
 
 def is_error(result: Result) -> bool:
-    """Whether it is an error line."""
+    """Returns whether the result is an error reply."""
     return isinstance(result, str) and result.startswith("-")

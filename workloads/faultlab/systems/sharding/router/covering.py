@@ -1,8 +1,8 @@
-"""Reads of whole shards, where what is read must be just what was asked for.
+"""Reads of whole shards that count only if the shard owns exactly the expected ranges.
 
-Places pass from shard to shard while a client counts its keys: asked one after another, two shards may both
-count those that were on their way, or neither. So a read of many shards says with each part which places it
-is about, and the shard's answer counts only if it owned these, and no others, at the moment of reading.
+Ranges can move between shards while a client counts its keys. Two shards that are queried one after the other
+might both count the moving keys, or neither might. So each shard's read names the ranges that the shard is
+expected to own, and its reply counts only if it owned exactly these at the time of the read.
 """
 
 from typing import Any
@@ -20,21 +20,21 @@ from ..store.shard_store import ELSEWHERE, ShardStore
 from ..store.steps import Step
 
 COVERED = 0xC1
-"""Begins such a read: no command's encoding does."""
+"""The first byte of a covered read. No command's encoding begins with it."""
 MAX_PART_BYTES = 1024 * 1024
-"""The limit on keys and values in one shard's part of a range; the rest is requested next."""
+"""The limit on keys and values in one shard's reply to a range read. The rest is requested next."""
 TOO_LARGE = error_line("ERR the sum exceeds 64 bits")
 
 _encode = msgspec.msgpack.Encoder().encode
 
 
 class CoveredRead(msgspec.Struct, array_like=True, frozen=True):
-    """One part."""
+    """One shard's read, with the ranges that the shard must own."""
 
     region: Interval
     """The region read from all shards together."""
     places: Intervals
-    """The part of the region that this shard is expected to own."""
+    """The ranges within the region that this shard is expected to own."""
     command: bytes
 
 
@@ -42,12 +42,12 @@ _decode = msgspec.msgpack.Decoder(CoveredRead).decode
 
 
 def cover(region: Interval, places: Intervals, command: bytes) -> bytes:
-    """The read of a shard, which is answered with ELSEWHERE if it owns other places of the region."""
+    """Encodes a read that gets ELSEWHERE unless the shard owns exactly `ranges` within `region`."""
     return bytes((COVERED,)) + _encode((region, places, command))
 
 
 def uncover(data: bytes) -> CoveredRead:
-    """Decodes the output of `cover`; raises ValueError for anything else, as peers may send it."""
+    """Decodes a covered read; raises ValueError for anything else, which peers may send."""
     try:
         read = _decode(memoryview(data)[1:])
     except (msgspec.MsgspecError, RecursionError) as error:
@@ -58,6 +58,7 @@ def uncover(data: bytes) -> CoveredRead:
 
 
 def _reads(command: bytes) -> bool:
+    """Returns whether the command is a key-value read, or a well-formed RANGE or COUNT step."""
     if len(command) < 2 or command[1] not in (Step.RANGE, Step.COUNT) or command[0] >= 0xA0:
         return is_read(command)
     match msgspec.msgpack.decode(command):
@@ -69,7 +70,10 @@ def _reads(command: bytes) -> bool:
 
 
 class CoveredSlot:
-    """The place of its answer, at the node that reads. It is resolved at the moment of reading."""
+    """The reply slot of a covered read on the node that executes it.
+
+    It is resolved at the time of the read.
+    """
 
     __slots__ = ("_read", "_slot", "_store")
 
@@ -79,7 +83,7 @@ class CoveredSlot:
         self._slot = slot
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Passes on the reply if the shard owns exactly the expected places."""
+        """Passes on the reply if the shard owns exactly the expected ranges, and ELSEWHERE otherwise."""
         read, store = self._read, self._store
         if not (isinstance(result, str) and result.startswith("-")):
             assert isinstance(store, ShardStore)
@@ -94,13 +98,13 @@ class CoveredSlot:
 
 
 def _bounded(command: bytes, result: Result) -> Result:
-    """Bounds a result: a range becomes `[whether there may be more, keys]`, and a sum is made to fit."""
+    """Limits a reply's size. A range becomes `[has more, keys]`, and a sum beyond 64 bits an error."""
     if command[1] == Step.RANGE and isinstance(result, list):
         _, _, _, limit, values = msgspec.msgpack.decode(command)
         step = 2 if values else 1
         kept = size = 0
         while kept < len(result) and size < MAX_PART_BYTES:
-            size += sum(len(part) for part in result[kept : kept + step] if isinstance(part, bytes))
+            size += sum(len(field) for field in result[kept : kept + step] if isinstance(field, bytes))
             kept += step
         return [int(kept < len(result) or len(result) >= limit * step), result[:kept]]
     if command[1] == Step.COUNT and isinstance(result, list):

@@ -1,6 +1,8 @@
-"""Requests that no single shard can answer."""
+"""Marks the commands that no single shard can serve."""
 
 
 class CrossShardCommand(bytes):
-    """A prepared command for scatter_gather.py: it concerns several shards, or the
-    store as a whole. A type and no mark in the bytes, so that all others pay one comparison for it."""
+    """A prepared command that concerns several shards or the whole store, and so goes to scatter_gather.py.
+
+    It is marked by its type rather than by its bytes, so that all other commands pay only one comparison.
+    """

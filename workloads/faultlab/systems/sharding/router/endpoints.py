@@ -1,9 +1,9 @@
 """The two ports for clients: one for plain Redis clients, and one for clients of Redis Cluster.
 
-On the client port any node takes any request and forwards it. On the cluster port a node behaves as in Redis
-Cluster: every request for a shard that another node leads is answered with `-MOVED`, or with `-ASK` while a
-finished move is not in the map yet. Serving some of them would reorder a pipeline, because the client sends
-the redirected ones again afterwards. DBSIZE, KEYS and SCAN cover the shards that the node leads.
+On the client port any node accepts any request and forwards it. On the cluster port a node behaves as in
+Redis Cluster: every request for a shard that another node leads gets `-MOVED`, or `-ASK` while a finished
+move is not in the map yet. Serving some of these requests would reorder a pipeline, because the client
+resends the redirected ones afterwards. DBSIZE, KEYS and SCAN cover the shards that the node leads.
 """
 
 from collections.abc import Callable, Mapping
@@ -32,7 +32,7 @@ class ClientEndpoint:
     """The router retries each request by itself during a move or an election, so writes can change order."""
 
     def __init__(self, scatter_gather: ScatterGather, info: Callable[[], Sections]) -> None:
-        """`info()`: this node's INFO fields."""
+        """`info()` returns this node's sections of the INFO reply."""
         self._scatter_gather = scatter_gather
         self._topology = scatter_gather.topology
         self._submit_alone = scatter_gather.router.submit
@@ -70,7 +70,10 @@ class RedirectingEndpoint(ClientEndpoint):
     """Serves Redis Cluster clients, redirecting them to the shard's leader."""
 
     _replica_reads = False
-    """The client has sent READONLY. Otherwise a replica could answer a read ahead of a redirected write."""
+    """Whether the client has sent READONLY.
+
+    Without it, a replica could serve a read ahead of a redirected write.
+    """
 
     def for_connection(self) -> "RedirectingEndpoint":
         """Returns a new endpoint, because READONLY is set per connection."""

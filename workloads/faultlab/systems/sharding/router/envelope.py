@@ -1,4 +1,4 @@
-"""A request on its way to another node: its kind, the group that it is for, and the command."""
+"""The envelope of a request that is forwarded to another node: its kind, its group and the command."""
 
 import struct
 from typing import NamedTuple
@@ -13,18 +13,18 @@ from .rule_book import plain
 
 _HEAD = struct.Struct("<BH")
 _OWN = 4
-"""Added to the kind of what the store itself wants, and no client."""
+"""Added to the kind of a request that comes from the store itself, not from a client."""
 _ANYWHERE = 8
-"""Added to that of a read which a follower may answer as well."""
+"""Added to the kind of a read that a follower may serve too."""
 _STEPS = frozenset(map(int, Step))
 
 
 class Envelope(NamedTuple):
-    """One request."""
+    """A decoded forwarded request."""
 
     kind: Kind
     own: bool
-    """The store itself asks: for the sake of a move, or of the map."""
+    """Whether the request comes from the store itself, for a move or for the map."""
     group: GroupId
     command: bytes
 
@@ -43,16 +43,16 @@ def unwrap(data: bytes) -> Envelope:
 
 
 def is_for_readers(data: bytes) -> bool:
-    """Whether a follower may answer it as well."""
+    """Returns whether a follower may serve the wrapped request too."""
     return bool(data[0] & _ANYWHERE)
 
 
 def kind_of(data: bytes) -> Kind:
-    """The kind of a request; raises ValueError for one that no node of this version makes.
+    """Returns the kind of a wrapped request; raises ValueError if no node of this version would send it.
 
     Every member of the group applies what is proposed, so requests from peers are validated first.
     """
-    kind, own, _, command = unwrap(data)
+    kind, is_internal, _, command = unwrap(data)
     if command[0] == COVERED:
         command = plain(command)
         if len(command) < 2:
@@ -64,7 +64,11 @@ def kind_of(data: bytes) -> Kind:
         return kind
     op = command[1]
     if FIRST_STEP <= op < 128 and command[0] < 0xA0:
-        if op not in _STEPS or (kind is Kind.READ) != (op >= Step.ASK) or (not own and op <= Step.ASK):
+        if (
+            op not in _STEPS
+            or (kind is Kind.READ) != (op >= Step.ASK)
+            or (not is_internal and op <= Step.ASK)
+        ):
             raise ValueError(f"invalid move step {op}")
     elif is_read(command) != (kind is Kind.READ):
         raise ValueError("a request whose command does not match its declared kind")

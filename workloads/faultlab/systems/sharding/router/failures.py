@@ -1,8 +1,8 @@
 """Error replies for requests that succeeded on only some shards.
 
-Never a shorter answer that looks whole: the reply is an error, which says who did not answer and why. Its
-code is that of the first of them, so that clients go on as they would with one shard. Only a write that has
-happened in part is `UNKNOWN`: to send it again may do some of it twice.
+A client never gets a partial result that looks complete. It gets an error that says which shards failed and
+why. The error code is that of the first failure, so that clients react as they would with one shard. Only a
+partly applied write gets `UNKNOWN`, because sending it again may apply some of it twice.
 """
 
 from collections.abc import Sequence
@@ -14,29 +14,28 @@ MAX_NAMED = 4
 
 
 class Failure(NamedTuple):
-    """One shard's refusal."""
+    """The error that one shard returned."""
 
     shard: str
-    """For people: `shard 3`."""
+    """The shard's name for users, such as `shard 3`."""
     error: str
-    """Its error line."""
 
 
 def read_failed(failures: Sequence[Failure], asked: int) -> str:
-    """The error line of a read that `asked` shards were to answer."""
+    """Returns the error reply for a read that was sent to `shard_count` shards."""
     return error_line(
         f"{_code(failures[0])} {_who(failures, asked)}; a partial result would mislead, try again"
     )
 
 
 def write_failed(failures: Sequence[Failure], asked: int) -> str:
-    """Returns the error reply for a write."""
+    """Returns the error reply for a write that was sent to `shard_count` shards."""
     if asked == 1:
         return failures[0].error
-    unsure = [failure for failure in failures if _code(failure) == "UNKNOWN"]
-    if unsure or len(failures) < asked:
-        what = "may have done it, the others have" if unsure else "have not done it, the others have"
-        return error_line(f"UNKNOWN it happened in part: {_who(failures, asked)}, and {what}")
+    uncertain = [failure for failure in failures if _code(failure) == "UNKNOWN"]
+    if uncertain or len(failures) < asked:
+        outcome = "may have done it, the others have" if uncertain else "have not done it, the others have"
+        return error_line(f"UNKNOWN it happened in part: {_who(failures, asked)}, and {outcome}")
     return error_line(f"{_code(failures[0])} {_who(failures, asked)}; nothing happened, try again")
 
 

@@ -1,4 +1,4 @@
-"""The keys of an encoded command, without decoding more of it than they need: it may be long."""
+"""Extracts the keys of an encoded command, without decoding its possibly long values where avoidable."""
 
 import msgspec
 
@@ -13,20 +13,25 @@ _decode = msgspec.msgpack.Decoder(list).decode
 
 
 def first_key(command: bytes) -> bytes:
-    """Returns the argument after the op: the key of any command that has one
-    (raft/kv/data/instruction.py)."""
-    at = 4 if command[0] == _ARRAY_16 else 2
-    kind = command[at]
-    if kind == _BIN_8:
-        return command[at + 2 : at + 2 + command[at + 1]]
-    if kind == _BIN_16:
-        return command[at + 3 : at + 3 + int.from_bytes(command[at + 1 : at + 3])]
-    return command[at + 5 : at + 5 + int.from_bytes(command[at + 1 : at + 5])]
+    """Returns the argument after the op, which is the key of any command that has one."""
+    offset = 4 if command[0] == _ARRAY_16 else 2
+    type_tag = command[offset]
+    if type_tag == _BIN_8:
+        return command[offset + 2 : offset + 2 + command[offset + 1]]
+    if type_tag == _BIN_16:
+        return command[offset + 3 : offset + 3 + int.from_bytes(command[offset + 1 : offset + 3])]
+    return command[offset + 5 : offset + 5 + int.from_bytes(command[offset + 1 : offset + 5])]
 
 
 def all_keys(command: bytes) -> list[bytes]:
-    """Every key of a command, in order."""
+    """Returns all keys of a command, in order."""
+    # The op is the array's first element. MessagePack's array header takes 1, 3 or 5 bytes.
     head = command[0]
-    op = command[1 if head < _FIXED_ARRAY_END else 3 if head == _ARRAY_16 else 5]
-    step = _ON_SEVERAL.get(op)  # type: ignore[call-overload]
-    return [first_key(command)] if step is None else _decode(command)[1::step]
+    if head < _FIXED_ARRAY_END:
+        op = command[1]
+    elif head == _ARRAY_16:
+        op = command[3]
+    else:
+        op = command[5]
+    stride = _ON_SEVERAL.get(op)  # type: ignore[call-overload]
+    return [first_key(command)] if stride is None else _decode(command)[1::stride]

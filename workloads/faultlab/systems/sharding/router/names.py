@@ -1,8 +1,7 @@
-"""Maps a client's key to its stored names: several for a split counter, a hash-prefixed one for a scattered
-key.
+"""Maps a client's key to the names under which it is stored, if it is sub-sharded or scattered.
 
-A name depends on nothing but the key, the number of parts and the way of partitioning: so all nodes agree on
-it, whatever they know of the map, and for as long as the data is there.
+A name depends only on the key, the number of sub-shards or prefixes, and the partitioning. So all nodes agree
+on it, whichever map they have, for as long as the data exists.
 """
 
 import zlib
@@ -20,32 +19,37 @@ _LONGEST_LEAD = 12
 
 @lru_cache(maxsize=256)
 def lead(space: Space, part: int, parts: int) -> bytes:
-    """Returns the prefix of the names in one part. The parts lie far from each other: in slots as far as they
-    can, else as far as the alphabet lets them."""
+    """Returns prefix number `index` of `prefix_count`, which are spread evenly over the token space.
+
+    With slots the prefix is a hash tag that lands in the right range of slots. Otherwise it is a letter.
+    """
     if space.kind == "keys":
         return LETTERS[part * len(LETTERS) // parts :][:1] + MARK
-    first, behind = part * SLOTS // parts, (part + 1) * SLOTS // parts
+    first, end = part * SLOTS // parts, (part + 1) * SLOTS // parts
     tags = (b"{%d}" % number for number in count())
-    return next(tag for tag in tags if first <= space.slot(tag) < behind) + MARK
+    return next(tag for tag in tags if first <= space.slot(tag) < end) + MARK
 
 
 @lru_cache(maxsize=64)
 def counters(space: Space, rule: SubSharded) -> tuple[bytes, ...]:
-    """All places of a counter: the key itself, which goes on counting, comes first."""
-    return rule.key, *(lead(space, part, rule.parts) + rule.key for part in range(1, rule.parts))
+    """Returns the stored names of a counter's sub-shards.
+
+    The first is the key itself, which keeps counting.
+    """
+    return rule.key, *(lead(space, index, rule.parts) + rule.key for index in range(1, rule.parts))
 
 
 def scattered(space: Space, rule: Scattered, key: bytes) -> bytes:
-    """Returns the name under which a new key is stored."""
+    """Returns the name under which a scattered key is stored."""
     return lead(space, zlib.crc32(key) % rule.parts, rule.parts) + key
 
 
 def is_made(name: bytes) -> bool:
-    """Whether a rule has made this name."""
+    """Returns whether a key rule produced this name."""
     return name.find(MARK, 0, _LONGEST_LEAD + len(MARK)) >= 0
 
 
 def original(name: bytes) -> bytes:
-    """The client's key, of any name."""
-    at = name.find(MARK, 0, _LONGEST_LEAD + len(MARK))
-    return name if at < 0 else name[at + len(MARK) :]
+    """Returns the client's key for a stored name. A name that no rule produced is returned unchanged."""
+    offset = name.find(MARK, 0, _LONGEST_LEAD + len(MARK))
+    return name if offset < 0 else name[offset + len(MARK) :]

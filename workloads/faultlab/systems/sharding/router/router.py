@@ -1,14 +1,13 @@
 """Routes a request to the leader of its key's shard, and the reply back.
 
-A request goes to the group that the map names, at the node that is believed to lead it. What is refused
-definitely (no leader, the keys have gone elsewhere, or are just passing) is sent again, to the node that the
-refusal names, until the request's time is up. What may have happened is never sent again: the client gets the
-error.
+A request goes to the group that the map names, at the node that is believed to lead it. After a definite
+refusal (no leader, or the keys have moved or are moving), it is sent again until its deadline, to the node
+that the refusal names. A request that may have taken effect is never sent again: the client gets the error.
 
 For a shard with read replicas, reads rotate over these and the leader. A follower first gets a read index
-from the leader, so reads are never stale; a refused read goes to the leader.
+from the leader, so reads are never stale. A refused read goes to the leader.
 
-A cross-shard command is split into such requests first (scatter_gather.py).
+A cross-shard command is first split into requests for single shards (scatter_gather.py).
 """
 
 from collections.abc import Callable, Mapping
@@ -37,19 +36,19 @@ _FIRST_REST_S = 0.002
 _LONGEST_REST_S = 0.02
 _REFRESH_S = 0.5
 _AT_ONCE = 6
-"""Attempts after which a request backs off even when it was redirected."""
+"""After this many attempts a request backs off, even if it was redirected."""
 
 LED_BY = "-LEDBY "
 """The prefix of a non-leader's refusal; the leader's name follows, if known."""
 _AGAIN = (LED_BY, ELSEWHERE, "-TRYAGAIN ", "-NOTLEADER ", "-MOVED ")
-"""How refusals begin after which a request is sent again."""
+"""The prefixes of the errors after which a request is sent again."""
 
 Serve = Callable[[GroupMember, Kind, bytes, Slot, bool], None]
 """Passes a request to a local group member; the last argument marks internal requests."""
 
 
 class Request:
-    """One request being routed to its shard. It is the slot of each of its attempts."""
+    """One request that is being routed to its shard. It serves as the reply slot of each of its attempts."""
 
     __slots__ = (
         "command",
@@ -83,19 +82,22 @@ class Request:
         self.key = key
         """The routing key; if None, `group` decides."""
         self.group = group
-        """Where it goes this time; None: where the map says."""
+        """The group for the next attempt; None means the group that the map names for `key`."""
         self.own = own
-        """The store itself asks."""
+        """Whether the request comes from the store itself, not from a client."""
         self.several = several
-        """It has several keys: if they have moved, the caller reroutes them."""
+        """Whether the request covers several keys.
+
+        If any of them has moved, the caller has to reroute them.
+        """
         self.slot = slot
         self.deadline_s = deadline_s
         self.tries = 0
         self.turn = 0
-        """Which of the group's members is asked where nobody is known to lead."""
+        """Selects the member to try while the group's leader is unknown."""
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Handles the result of one attempt: retries, or answers the client."""
+        """Handles the result of one attempt: retries, or replies to the client."""
         if type(result) is str and result.startswith(_AGAIN):
             self.router.refused(self, result)
         else:
@@ -115,7 +117,7 @@ class Router:
         after_id: int,
         serve: Serve,
     ) -> None:
-        """`after_id`: as Forwarder has it."""
+        """The ids of forwarded requests start after `after_id`; see `Forwarder`."""
         self._node = node
         self._groups = groups
         self._maps = maps
@@ -132,54 +134,56 @@ class Router:
         self._book = RuleBook(())
         self._has_rules = False
         self.rule_handler: Callable[[Request], bool] | None = None
-        """Deals with a request on a key that may have a rule; False where it has none (dispatch.py)."""
+        """Handles a request whose key has a rule, and returns False if it has none (hot_keys/dispatch.py)."""
         self._readers: dict[GroupId, tuple[str, ...]] = {}
-        """By the latest map: who answers reads of groups where that is not the leader alone."""
+        """The nodes that serve reads, leader first, of each group that has read replicas in the latest map.
+        """
         self._turn = 0
         self._stopped = False
 
     @property
     def book(self) -> RuleBook:
-        """The rules of the latest map."""
+        """The key rules of the latest map."""
         if self._maps.current is not self._seen:
             self._follow()
         return self._book
 
     def submit(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> None:
-        """A request on one key, or on several of the same shard."""
+        """Routes a client's request for one key, or for several keys of the same shard."""
         self._send(Request(self, kind, command, key, None, slot, self._timer.time() + TIMEOUT_S))
 
     def ask(self, group: GroupId, kind: Kind, command: bytes, slot: Slot) -> None:
-        """A request of the store itself, for one group."""
+        """Sends a request of the store itself to one group."""
         deadline_s = self._timer.time() + TIMEOUT_S
         self._send(Request(self, kind, command, None, group, slot, deadline_s, own=True))
 
     def send_part(self, group: GroupId, kind: Kind, command: bytes, slot: Slot, deadline_s: float) -> None:
-        """Sends one group its part of a client's request on several keys or places. The slot gets ELSEWHERE
-        where not all of them are there: nothing has happened then."""
+        """Sends one group its share of a client's request for several keys or ranges.
+
+        If the group does not own all of them, nothing happens and the slot gets ELSEWHERE.
+        """
         self._send(Request(self, kind, command, None, group, slot, deadline_s, several=True))
 
     def servers_of(self, key: bytes) -> set[str]:
-        """The nodes that may answer a read of a key now; none if the leader is unknown."""
+        """Returns the nodes that may serve a read of the key now; empty if no leader is known."""
         group = self._maps.group_of(key)
         leader = None if group is None else self._leader_to_try(group, self._groups.get(group), 0)
         return set() if group is None or leader is None else {leader, *self._readers.get(group, ())}
 
     def ask_node(self, node: str, key: bytes, command: bytes, slot: Slot) -> None:
-        """Sends a read to exactly this node, as the leader if it is believed to be. A refusal is not
-        retried."""
+        """Sends a read to exactly this node, as the leader if it is believed to lead. Does not retry."""
         group = self._maps.group_of(key) or 0
         member = self._groups.get(group)
-        follows = node != self._leader_to_try(group, member, 0)
+        is_follower = node != self._leader_to_try(group, member, 0)
         if node != self._node:
-            self._pass_on(node, Kind.READ, wrap(Kind.READ, False, group, command, follows), slot)
-        elif member is not None and (follows or member.leads):
+            self._pass_on(node, Kind.READ, wrap(Kind.READ, False, group, command, is_follower), slot)
+        elif member is not None and (is_follower or member.leads):
             self._serve(member, Kind.READ, command, slot, False)
         else:
             slot.resolve(LED_BY, None, None)
 
     def received(self, peer: str, channel: int, payload: bytes) -> None:
-        """A frame from `peer`; raises ProtocolError."""
+        """Handles a frame of forwarded requests or replies from `peer`; raises ProtocolError if malformed."""
         if channel == REQUEST_CHANNEL:
             self._desk.requested(peer, payload)
         elif channel == ANSWER_CHANNEL:
@@ -188,7 +192,7 @@ class Router:
             raise ProtocolError(f"unknown channel {channel}")
 
     def lost(self, peer: str) -> None:
-        """The link to `peer` is down."""
+        """Forgets that `peer` leads any group, and fails the requests forwarded to it."""
         for group in [group for group, leader in self._leaders.items() if leader == peer]:
             del self._leaders[group]
         self._forwarder.lost(peer)
@@ -198,7 +202,7 @@ class Router:
         self._forwarder.expire(self._timer.time())
 
     def stop(self) -> None:
-        """Answers all pending requests with their known outcome."""
+        """Stops retrying, and fails the forwarded requests that are still pending."""
         self._stopped = True
         self._forwarder.abandon()
 
@@ -208,26 +212,29 @@ class Router:
         return member.leader if member is not None else self._leaders.get(group)
 
     def refresh_leader(self, group: GroupId) -> None:
-        """Finds out in the background who leads a group without a member here. A node learns that from the
-        requests that it forwards, so one that only redirects would name a former leader for ever."""
+        """Finds out in the background who leads a group that has no member on this node.
+
+        A node normally learns that from the requests that it forwards. Without this, a node that only
+        redirects would name a former leader forever.
+        """
         if group in self._groups or group in self._refreshing:
             return
         self._refreshing.add(group)
 
-        def answered(_result: Result) -> None:
+        def on_reply(_result: Result) -> None:
             self._timer.call_later(_REFRESH_S, self._refreshing.discard, group)
 
-        self.ask(group, Kind.READ, steps.ask(0), Then(answered))
+        self.ask(group, Kind.READ, steps.ask(0), Then(on_reply))
 
     def went_to(self, group: GroupId, place: bytes) -> GroupId | None:
-        """Returns the group to which a place has moved from a group led here; None if it has not moved."""
+        """Returns the group to which a group led here has moved the token; None if it has not moved."""
         member = self._groups.get(group)
         if member is None or not member.leads or not isinstance(member.store, ShardStore):
             return None
         return member.store.ownership.whereabouts(place)
 
     def serves(self, group: GroupId, place: bytes) -> bool:
-        """Whether this node leads the group, and that has the place."""
+        """Returns whether this node leads the group, and the group owns the token."""
         member = self._groups.get(group)
         return (
             member is not None
@@ -237,12 +244,12 @@ class Router:
         )
 
     def reaches(self, node: str) -> bool:
-        """Whether there is a connection to it, or it is this one."""
+        """Returns whether `node` is this node, or is connected to it."""
         link = self._links.get(node)
         return node == self._node or (link is not None and link.connected)
 
     def refused(self, request: Request, why: str) -> None:
-        """Handles an attempt that certainly did nothing: retries at once or after a pause, or gives up."""
+        """Handles an attempt that certainly had no effect: retries now or after a back-off, or gives up."""
         if request.several and (why.startswith(ELSEWHERE) or not self._maps.members_of(request.group or 0)):
             self._maps.want_newer()
             request.slot.resolve(f"{ELSEWHERE}0", None, None)
@@ -263,11 +270,11 @@ class Router:
             if request.group is not None and request.tries < _AT_ONCE:
                 self._send(request)
                 return
-        rest_s = min(_FIRST_REST_S * request.tries, _LONGEST_REST_S)
-        if now_s + rest_s >= request.deadline_s or self._stopped:
+        backoff_s = min(_FIRST_REST_S * request.tries, _LONGEST_REST_S)
+        if now_s + backoff_s >= request.deadline_s or self._stopped:
             request.slot.resolve(self._give_up(request, why), None, None)
         else:
-            self._timer.call_later(rest_s, self._send, request)
+            self._timer.call_later(backoff_s, self._send, request)
 
     def _learn_leader(self, group: GroupId, why: str) -> bool:
         """Notes what a refusal says about the group's leader. Returns whether it names a new one."""
@@ -281,7 +288,7 @@ class Router:
         return False
 
     def _reroute(self, request: Request, why: str) -> None:
-        """Points a request on a key at the group that the refusal names, or else leaves that to the map."""
+        """Directs a request to the group that the refusal names, or else lets the map decide."""
         request.group = None
         if why.startswith(ELSEWHERE):
             request.group = int(why.removeprefix(ELSEWHERE)) or None
@@ -290,12 +297,14 @@ class Router:
             request.turn = 0
 
     def _give_up(self, request: Request, why: str) -> str:
+        """Returns the error reply for a request that has run out of time."""
         if why.startswith("-TRYAGAIN"):
             return why
         group = request.group if request.key is None else self._maps.group_of(request.key)
         return unavailable_error(self._maps, group)
 
     def _send(self, request: Request) -> None:
+        """Makes one attempt: passes the request to its key's rule, a read replica or the group's leader."""
         if self._maps.current is not self._seen:
             self._follow()
         if self._has_rules and self._deal_by_rule(request):
@@ -341,19 +350,25 @@ class Router:
         self._outgoing.setdefault(node, []).append((kind, data, slot))
 
     def _follow(self) -> None:
+        """Rebuilds the rule book and the read replicas from the latest map."""
         self._seen = current = self._maps.current
         self._book = RuleBook(() if current is None else current.rules)
         self._has_rules = bool(self._book)
         shards = () if current is None else current.shards.values()
-        self._readers = {where.group: where.nodes[: where.readers + 1] for where in shards if where.readers}
+        self._readers = {
+            placement.group: placement.nodes[: placement.readers + 1]
+            for placement in shards
+            if placement.readers
+        }
 
     def _next_reader(self, group: GroupId) -> str:
-        """Leader and readers in turn, whichever node is asked: clients of one node do not heat it alone."""
+        """Returns the group's next reader in rotation, so that a node's own clients do not overload it."""
         self._turn += 1
         readers = self._readers[group]
         return readers[self._turn % len(readers)]
 
     def _leader_to_try(self, group: GroupId, member: GroupMember | None, turn: int) -> str | None:
+        """Returns the group's known leader, or else the other member that `member_index` selects."""
         leader = member.leader if member is not None else self._leaders.get(group)
         if leader is not None:
             return leader
@@ -361,16 +376,17 @@ class Router:
         return others[turn % len(others)] if others else None
 
     def _flush(self) -> None:
+        """Forwards the requests that were queued in this loop iteration, in one batch per node."""
         outgoing, self._outgoing = self._outgoing, {}
         deadline_s = self._timer.time() + TIMEOUT_S
         for node, requests in outgoing.items():
             self._forwarder.forward(node, requests, deadline_s)
 
     def _requested(self, kind: Kind, data: bytes, slot: Slot) -> None:
-        """Another node has sent this here."""
-        _, own, group, command = unwrap(data)
+        """Serves a request that another node forwarded, or replies with the group's leader."""
+        _, is_internal, group, command = unwrap(data)
         member = self._groups.get(group)
         if member is not None and (member.leads or (is_for_readers(data) and member.leader is not None)):
-            self._serve(member, kind, command, slot, own)
+            self._serve(member, kind, command, slot, is_internal)
         else:
             slot.resolve(f"{LED_BY}{(member and member.leader) or ''}", None, None)

@@ -1,7 +1,7 @@
-"""The rules of a map, by the keys that they are for; and how a request says that it knows them.
+"""Indexes a map's key rules, and defines the prefixes by which a request shows that it knows them.
 
 A rule reaches nodes at different times. A key that it relocates must not be read at its old location, so the
-shard's leader refuses requests for it unless the sender marks them as knowing the rule.
+shard's leader refuses requests for the key unless the sender marks them as knowing the rule.
 """
 
 from collections.abc import Iterable
@@ -13,13 +13,13 @@ from .covering import COVERED
 from .keys import all_keys, first_key
 
 KNOWING = b"\xc1\xc3"
-"""A command prefix: the sender knows the rule for the key."""
+"""A command prefix which says that the sender has applied the rule for the key."""
 IF_KNOWN = b"\xc1\xc2"
-"""A prefix for a counter read that only a leader which also knows the rule may answer."""
+"""A prefix for a counter read that only a node which also knows the rule may serve."""
 
 
 def plain(command: bytes) -> bytes:
-    """The command without what its sender knows."""
+    """Returns the command without its RULE_APPLIED or IF_RULE_KNOWN prefix."""
     return command[len(KNOWING) :] if command.startswith((KNOWING, IF_KNOWN)) else command
 
 
@@ -43,23 +43,28 @@ class RuleBook:
         return bool(self.cached or self.counters or self.scattered)
 
     def moved(self, key: bytes) -> SubSharded | Scattered | None:
-        """The rule by which a key is elsewhere, or in other places as well."""
+        """Returns the rule that stores the key under other names, or None."""
         counter = self.counters.get(key)
         if counter is not None or not self.scattered:
             return counter
-        return next((r for r in self.scattered if key >= r.first and key.startswith(r.prefix)), None)
+        return next(
+            (rule for rule in self.scattered if key >= rule.first and key.startswith(rule.prefix)), None
+        )
 
     def has(self, key: bytes) -> bool:
-        """Whether there is any rule for it."""
+        """Returns whether any rule applies to the key."""
         return key in self.cached or self.moved(key) is not None
 
     def forbids(self, command: bytes) -> bool:
-        """Whether this node and the sender disagree on a rule that the command depends on. Incrementing a
-        sub-sharded counter does not: its key keeps counting."""
+        """Returns whether this node and the sender disagree on a rule that the command depends on.
+
+        An increment of a sub-sharded counter does not depend on the rule, because the key itself keeps
+        counting.
+        """
         if command[0] == COVERED:
             return command.startswith(IF_KNOWN) and first_key(plain(command)) not in self.counters
         if not self.counters and not self.scattered:
             return False
-        adds = command[1] == Op.INCR and command[0] < 0xA0
+        is_increment = command[1] == Op.INCR and command[0] < 0xA0
         rules = map(self.moved, all_keys(command))
-        return any(rule is not None and not (adds and isinstance(rule, SubSharded)) for rule in rules)
+        return any(rule is not None and not (is_increment and isinstance(rule, SubSharded)) for rule in rules)

@@ -28,7 +28,7 @@ _encode = msgspec.msgpack.Encoder().encode
 CONNECTION_MODES: Final = (b"READONLY", b"READWRITE", b"ASKING")
 """Commands that Redis Cluster clients send before asking a node for keys that it does not lead."""
 COUNT_IN_SLOT: Final = b"COUNTKEYSINSLOT"
-"""The subcommand of CLUSTER that inspects a slot."""
+"""The subcommand of CLUSTER that counts the keys in a slot."""
 
 
 class ScatterGather:
@@ -45,7 +45,7 @@ class ScatterGather:
         self._range_commands = RangeCommands(self.survey, self._shards)
 
     def submit(self, kind: Kind, command: CrossShardCommand, slot: Slot) -> None:
-        """A request that commands.py has prepared."""
+        """Executes a cross-shard command that commands.py has prepared."""
         args = _decode(command)
         op = args[0]
         if op in listing.SUM_UP:
@@ -60,45 +60,49 @@ class ScatterGather:
             self._range_commands.submit(args, slot)
 
     def _list(self, args: list[Any], slot: Slot) -> None:
-        """DBSIZE, KEYS and SCAN."""
+        """Executes DBSIZE, KEYS or SCAN over all shards."""
         book, shards = self.router.book, 0 if self._maps.current is None else len(self._maps.current.shards)
-        sum_up = listing.SUM_UP[args[0]]
+        merge = listing.SUM_UP[args[0]]
         if not book.counters and not book.scattered:
-            self._survey(EVERYTHING[0], listing.ask_shard(args, shards), slot, sum_up)
+            self._survey(EVERYTHING[0], listing.ask_shard(args, shards), slot, merge)
         elif args[0] == Op.DBSIZE:
             self._range_commands.submit([b"COUNT", b"", None, 0, False, False, None], slot)
         else:
-            asked = listing.ask_shard(listing.without_names(args), shards)
-            self._survey(EVERYTHING[0], asked, slot, lambda found: listing.renamed(args, sum_up(found)))
+            command = listing.ask_shard(listing.without_names(args), shards)
+            self._survey(EVERYTHING[0], command, slot, lambda replies: listing.renamed(args, merge(replies)))
 
     def _answer_cluster(self, args: list[Any], slot: Slot) -> None:
         if args[0] != COUNT_IN_SLOT or not self.topology.speaks_slots:
             slot.resolve(cluster.answer(self.topology, args), None, None)
             return
-        number: int = args[1]
+        slot_number: int = args[1]
 
-        def answer(answers: Answers) -> Result:
-            keys = [key for keys in answers.values() if isinstance(keys, list) for key in keys]
-            return sum(isinstance(key, bytes) and Space().slot(key) == number for key in keys)
+        def count_in_slot(answers: Answers) -> Result:
+            count = 0
+            for keys in answers.values():
+                if isinstance(keys, list):
+                    count += sum(isinstance(key, bytes) and Space().slot(key) == slot_number for key in keys)
+            return count
 
-        end = PLACES[number + 1] if number + 1 < SLOTS else None
-        self._survey(Interval(PLACES[number], end), _encode((Op.KEYS, b"*", None)), slot, answer)
+        end = PLACES[slot_number + 1] if slot_number + 1 < SLOTS else None
+        self._survey(Interval(PLACES[slot_number], end), _encode((Op.KEYS, b"*", None)), slot, count_in_slot)
 
     def survey(self, region: Interval, command: bytes, then: Callable[[Answers | str], None]) -> None:
-        """Queries every shard that overlaps the region; yields the replies, or an error line."""
+        """Queries every shard that overlaps the region, and calls back with their replies or an
+        error reply."""
         ShardScan(self.router, self._maps, self._timer, self._owned_ranges, region, command, then).go_on()
 
     def _survey(
         self, region: Interval, command: bytes, slot: Slot, answer: Callable[[Answers], Result]
     ) -> None:
-        def then(answers: Answers | str) -> None:
+        def on_replies(answers: Answers | str) -> None:
             slot.resolve(answers if isinstance(answers, str) else answer(answers), None, None)
 
-        self.survey(region, command, then)
+        self.survey(region, command, on_replies)
 
 
 def words_of(args: list[Any]) -> list[Word]:
-    """The keys of a command, or its pairs of key and value: of those with the same key the last."""
+    """Returns a command's keys, or for MSET its (key, value) pairs with only the last value of each key."""
     if args[0] == Op.MSET:
         return list(dict(zip(args[1::2], args[2::2], strict=True)).items())
     return [(key,) for key in args[1:]]

@@ -1,1 +1,1 @@
-"""A shard's state machine: its data, the places that it owns, and their transfer to another shard."""
+"""A shard's state machine: its data, the token ranges that it owns, and their transfer to another shard."""

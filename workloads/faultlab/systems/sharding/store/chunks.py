@@ -5,8 +5,11 @@ from faultlab.systems.raft.kv.data.keyspace import Data, ListValue
 from faultlab.systems.raft.kv.data.lists import size_of
 
 _SNAPSHOT_KEY = bytes(2 * MAX_KEY_BYTES)
-"""Longer than any client's key. Snapshots hold the chunks as a list under it, because they write lists in
-slices, whereas the shard's own record has to fit into one frame."""
+"""A key longer than any client's.
+
+Snapshots store the chunks as a list under it, because lists are written in slices, whereas the shard's own
+record has to fit into one frame.
+"""
 
 
 class ChunkBuffer:
@@ -16,7 +19,10 @@ class ChunkBuffer:
         self._chunks: list[bytes] = []
 
     def add(self, position: int, count: int, data: bytes) -> bytes | None:
-        """Returns the whole step with its last chunk. Ignores a chunk that is not the next one."""
+        """Adds chunk `position` of `count`, and returns the whole step once it is complete, else None.
+
+        Ignores a chunk that is not the next one.
+        """
         if position == len(self._chunks):
             self._chunks.append(data)
         if len(self._chunks) < count:
@@ -29,12 +35,12 @@ class ChunkBuffer:
         self._chunks = []
 
     def added_to(self, data: Data) -> Data:
-        """The keys of a snapshot, with the chunks if there are any."""
+        """Returns the data for a snapshot: `data`, plus the pending chunks if there are any."""
         if not self._chunks:
             return data
         return {**data, _SNAPSHOT_KEY: ListValue(self._chunks.copy(), size_of(self._chunks), 0)}
 
     def restore_from(self, data: Data) -> None:
-        """Takes the chunks out of the keys that a snapshot held."""
+        """Restores the pending chunks from a snapshot's data, and removes them from it."""
         saved = data.pop(_SNAPSHOT_KEY, None)
         self._chunks = saved.items.copy() if isinstance(saved, ListValue) else []

@@ -10,12 +10,12 @@ from .steps import Item
 
 
 def item_of(data: Keyspace, key: bytes) -> Item:
-    """The key as it is now."""
+    """Returns the key with its current value and deadline, in the form in which it is sent."""
     return key, _plain(data.get(key)), data.expires.get(key, 0)
 
 
 def bytes_of(item: Item) -> int:
-    """Returns the approximate size in bytes."""
+    """Returns the approximate size of an item in bytes."""
     key, plain, _ = item
     if plain is None or isinstance(plain, bytes):
         return len(key) + len(plain or b"")
@@ -23,7 +23,7 @@ def bytes_of(item: Item) -> int:
 
 
 def put_item(data: Keyspace, item: Item) -> None:
-    """Makes the key what it was there."""
+    """Sets the key's value and deadline from an item, or removes the key if the item has no value."""
     key, plain, deadline_ms = item
     if plain is None:
         data.remove(key)
@@ -34,6 +34,7 @@ def put_item(data: Keyspace, item: Item) -> None:
 
 
 def _plain(value: Value | None) -> Any:
+    """Converts a stored value into types that MessagePack can encode."""
     if value is None or isinstance(value, bytes):
         return value
     if isinstance(value, ListValue):
@@ -46,7 +47,8 @@ def _value(plain: Any, generation: int) -> Value:
         return plain
     if _is_collection(plain):
         kind, items = plain
-        return Collection(kind, items, sum(size_of_item(k, v) for k, v in items.items()), generation)
+        size = sum(size_of_item(member, payload) for member, payload in items.items())
+        return Collection(kind, items, size, generation)
     return ListValue(plain, size_of(plain), generation)
 
 

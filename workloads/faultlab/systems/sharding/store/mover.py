@@ -1,7 +1,10 @@
 """Drives a group's outgoing moves on its leader; steps.py defines the steps.
 
-The mover has no durable state. The next leader finds in the group's state that a move is under way, asks the
-target how far it has come, and continues from there.
+The mover sends the keys in batches, then the keys that changed meanwhile in catch-up rounds. When few changes
+are left, it closes the ranges and sends the rest (the cutover).
+
+The mover has no durable state. The next leader sees in the group's state that a move is in progress, asks the
+target how far it has got, and continues from there.
 """
 
 from collections.abc import Callable
@@ -23,48 +26,57 @@ from .shard_store import ShardStore
 from .steps import Item
 
 MAX_ROUNDS = 20
-"""The most catch-up rounds; if writes outpace the copying, the cutover pause is longer."""
+"""The limit on catch-up rounds. If writes outpace the copying, the cutover pause is longer instead."""
 MAX_LARGE_CHANGES = 2
-"""How often a part that needs chunks is sent again for changes. A large value is always sent whole, so more
-rounds would not shorten the stop."""
+"""The limit on catch-up batches that need chunks.
+
+A large value is always sent whole, so more rounds would not shorten the cutover pause.
+"""
 MAX_UNCHUNKED_BYTES = MAX_FRAME_BYTES - 1024 * 1024
-"""The longest step for nodes that do not know chunks; the rest of the frame is for what travels with it."""
+"""The size limit of a step for nodes that do not support chunks.
+
+The rest of the frame is for its envelope.
+"""
 RETRY_S = 0.02
 BLOCKED_RETRY_S = 1.0
 _TERM_SHIFT = 32
+"""A batch number has the leader's term in its high bits, so that a later leader's batches rank higher."""
 
 Reply: TypeAlias = Callable[[Result], None]
 
 
 class Pace(msgspec.Struct, frozen=True):
-    """How fast keys are copied."""
+    """Limits on how fast a move copies keys, and in how large batches."""
 
     bytes_per_second: float = 8 * 1024 * 1024
     part_bytes: int = 128 * 1024
+    """The size at which a batch is full."""
     part_keys: int = 1000
-    """The most keys in one part, unless a single command has more."""
+    """The limit on the keys in one batch, unless a single command changed more."""
     few_changes: int = 100
-    """This many are left for the cutover pause."""
+    """The cutover begins when at most this many changed keys are left."""
     chunk_bytes: int = 512 * 1024
-    """A longer part is sent in chunks of this size."""
+    """A larger batch is sent in chunks of this size."""
 
 
 class Channels(NamedTuple):
-    """How a mover speaks. Each calls back once, with an error line where a command did not happen, or nobody
-    knows whether it did."""
+    """The functions through which a mover sends commands.
+
+    Each send calls its callback once, with an error reply if the command failed or its outcome is unknown.
+    """
 
     here: Callable[[bytes, Reply], None]
     """Submits a write to the mover's own group."""
     there: Callable[[GroupId, bytes, Reply], None]
     """Sends a command to another group."""
     chunk_problem: Callable[[GroupId], str | None] = lambda _group: None
-    """Why that group must not be sent chunks; None if it may."""
+    """Returns the reason why a group cannot be sent chunks, or None if it can."""
     on_blocked: Callable[[int, str], None] = lambda _move, _reason: None
     """Reports why a move cannot continue, once for each reason."""
 
 
 class _Part(msgspec.Struct):
-    """An encoded `copy` or `finish` on its way to the target."""
+    """An encoded `copy` or `finish` step that is being sent to the target."""
 
     number: int
     command: bytes
@@ -80,9 +92,9 @@ class _Progress(msgspec.Struct):
 
     move: int
     begun: bool = False
-    """The target has reported its progress."""
+    """Whether the target has reported its progress."""
     keys: list[bytes] | None = None
-    """Still to be copied, the next one last; None: not listed yet."""
+    """The keys still to be copied, with the next one last; None if they have not been listed yet."""
     copied: bytes | None = None
     """The target has every key up to this one, as it was at some time since the move began."""
     since: int = 0
@@ -92,6 +104,7 @@ class _Progress(msgspec.Struct):
     """The index of the source's log at which the current round of changes began."""
     large_changes: int = 0
     part: _Part | None = None
+    """The batch that is being sent, if any."""
 
 
 class Mover:
@@ -107,9 +120,12 @@ class Mover:
         on_stop: Callable[[Intervals, GroupId | None], None],
         break_rule: Rule | None = None,
     ) -> None:
-        """`time()`: in seconds, never going back. `on_stop(places, target)`: with None, the places are about
-        to be closed; with a group, the final changes have been sent, so requests sent there now arrive after
-        them."""
+        """Takes the group's store and the node's callbacks. `time()` returns monotonic seconds.
+
+        `on_cutover(ranges, None)` is called just before the ranges are closed. `on_cutover(ranges, target)`
+        is called once the final changes have been sent, so that requests sent to the target from then on
+        arrive after them.
+        """
         self._group = group
         self._store = store
         self._channels = channels
@@ -119,27 +135,28 @@ class Mover:
         self._rule = break_rule
         self._progress: _Progress | None = None
         self._asked: object | None = None
-        """The outstanding request."""
+        """A token that identifies the outstanding request; None if there is none."""
         self._rest_until_s = 0.0
         self._number = 0
 
     @property
     def left(self) -> int | None:
-        """Keys that are still to be copied; None where nothing is being copied."""
+        """The number of keys still to be copied; None if nothing is being copied."""
         progress = self._progress
         return None if progress is None or progress.keys is None else len(progress.keys)
 
     def stop(self) -> None:
-        """This member is no longer the leader."""
+        """Forgets the move's progress, because this member is no longer the leader."""
         self._progress = self._asked = None
 
     def advance(self, term: int) -> None:
-        """Takes the next step, if there is one to be taken now. The leader of `term` calls this
-        periodically."""
+        """Takes the next step if one is due. The leader of `term` calls this periodically."""
         self._number = max(self._number, term << _TERM_SHIFT)
         self._go_on()
 
     def _go_on(self) -> None:
+        """Takes the next step of the outgoing move, unless a request is outstanding or the pace
+        forbids it."""
         giving = self._store.ownership.giving
         if giving is None:
             self._progress = None
@@ -149,6 +166,7 @@ class Mover:
             self._step(giving, self._progress)
 
     def _step(self, giving: Giving, progress: _Progress) -> None:
+        """Announces the move to the target, sends the next batch, or closes the ranges for the cutover."""
         if not progress.begun:
             self._ask_target(giving, steps.take(giving.move, giving.places, self._group))
             return
@@ -167,6 +185,7 @@ class Mover:
             self._send(giving, progress, progress.part)
 
     def _next_keys(self, giving: Giving, keys: list[bytes]) -> _Part:
+        """Removes the next keys from `keys`, and returns them as a batch with their current values."""
         items: list[Item] = []
         size = 0
         while keys and size < self._pace.part_bytes and len(items) < self._pace.part_keys:
@@ -177,18 +196,18 @@ class Mover:
         return _Part(number, steps.copy(giving.move, number, items[-1][0], items), paced_bytes=size)
 
     def _next_changes(self, giving: Giving, progress: _Progress) -> _Part | None:
-        """None when it is time to close the places."""
+        """Returns the next batch of changed keys, or None if it is time to close the ranges."""
         items, up_to, complete = self._changes(giving, progress.since)
-        outrun = progress.rounds >= MAX_ROUNDS or progress.large_changes >= MAX_LARGE_CHANGES
-        due = outrun or (complete and len(items) <= self._pace.few_changes)
-        # The guard that finishBeforeClose switches off: does anybody still write here?
-        closed = giving.closed or (due and self._rule == "finishBeforeClose")
-        if due and not closed:
+        is_outpaced = progress.rounds >= MAX_ROUNDS or progress.large_changes >= MAX_LARGE_CHANGES
+        cutover_due = is_outpaced or (complete and len(items) <= self._pace.few_changes)
+        # The deliberate bug finishBeforeClose sends the final batch while the source still accepts writes.
+        closed = giving.closed or (cutover_due and self._rule == "finishBeforeClose")
+        if cutover_due and not closed:
             return None
         number = self._next_number()
         if complete and closed:
-            known = self._store.ownership.map_version
-            return _Part(number, steps.finish(giving.move, number, items, known), final=True)
+            map_version = self._store.ownership.map_version
+            return _Part(number, steps.finish(giving.move, number, items, map_version), final=True)
         progress.since = up_to
         if up_to >= progress.round_ends_at:
             progress.rounds += 1
@@ -198,7 +217,7 @@ class Mover:
         return _Part(number, command)
 
     def _send(self, giving: Giving, progress: _Progress, part: _Part) -> None:
-        """Sends the part, or its next chunk."""
+        """Sends the batch, or its next chunk."""
         command, size = part.command, self._pace.chunk_bytes
         count = -(-len(command) // size)
         problem = self._channels.chunk_problem(giving.to) if count > 1 else None
@@ -210,9 +229,11 @@ class Mover:
         if not giving.closed:
             self._rest_until_s = self._time() + part.paced_bytes / count / self._pace.bytes_per_second
         if count > 1:
-            at = part.chunks_sent
-            command = steps.chunk(giving.move, part.number, at, count, command[at * size : (at + 1) * size])
-            if at + 1 < count:
+            position = part.chunks_sent
+            command = steps.chunk(
+                giving.move, part.number, position, count, command[position * size : (position + 1) * size]
+            )
+            if position + 1 < count:
                 self._ask_midway(giving, part, command, chunks=1)
                 return
         progress.part = None
@@ -222,7 +243,10 @@ class Mover:
             self._on_stop(giving.places, giving.to)
 
     def _blocked(self, giving: Giving, part: _Part, problem: str) -> None:
-        """Waits for the target's nodes; but closed places are served by nobody, so then it gives up."""
+        """Waits for the target's nodes to support chunks, or aborts the move if its ranges are closed.
+
+        Nobody serves closed ranges, so waiting then would make their keys unavailable.
+        """
         if problem != part.blocked_by:
             part.blocked_by = problem
             size = f"{len(part.command) / 2**20:.0f} MiB"
@@ -237,7 +261,10 @@ class Mover:
             self._ask_midway(giving, part, steps.take(giving.move, giving.places, self._group), chunks=0)
 
     def _ask_midway(self, giving: Giving, part: _Part, command: bytes, chunks: int) -> None:
-        """Sends a command that does not complete the part. Without an answer it is simply sent again."""
+        """Sends a command that does not complete the batch, and counts `chunks` as sent if it succeeds.
+
+        Without a reply the command is simply sent again.
+        """
 
         def answered(answer: list[Result] | None) -> None:
             if answer is None:
@@ -250,17 +277,19 @@ class Mover:
         self._ask(lambda reply: self._channels.there(giving.to, command, reply), answered)
 
     def _changes(self, giving: Giving, since: int) -> tuple[list[Item], int, bool]:
-        """Returns at most one part of the changes that the target lacks, oldest first; the index that they
-        reach; and whether that is all."""
-        # In a split, keys that stay are noted too.
-        moves = key_filter(self._store.ownership.space, giving.places)
+        """Collects up to one batch of the keys that changed after index `since`, oldest first.
+
+        Returns the items, the index up to which they cover the changes, and whether these are all changes.
+        """
+        # During a split, changes are also recorded for the keys that stay, so filter them out.
+        is_moving = key_filter(self._store.ownership.space, giving.places)
         changed = sorted(
-            (index, key) for key, index in giving.changed.items() if index > since and moves(key)
+            (index, key) for key, index in giving.changed.items() if index > since and is_moving(key)
         )
         items: list[Item] = []
         size, up_to = 0, since
         for index, key in changed:
-            # Keys that one command has changed are not torn apart: what is known is known by its index.
+            # Progress is tracked by index, so the keys that one command changed must stay in one batch.
             if index != up_to and (size >= self._pace.part_bytes or len(items) >= self._pace.part_keys):
                 return items, up_to, False
             up_to = index
@@ -274,6 +303,8 @@ class Mover:
         return self._number
 
     def _ask_target(self, giving: Giving, command: bytes) -> None:
+        """Sends a step to the target, and acts on the state of the move that it replies with."""
+
         def answered(answer: list[Result] | None) -> None:
             progress = self._progress
             if answer is None or progress is None:
@@ -299,11 +330,14 @@ class Mover:
         self._ask(lambda reply: self._channels.here(command, reply), lambda _: None)
 
     def _ask(self, submit: Callable[[Reply], None], then: Callable[[list[Result] | None], None]) -> None:
-        """One thing at a time; what comes back when this member has stopped meanwhile means nothing."""
-        asked = self._asked = object()
+        """Starts the only outstanding request, and passes its reply to `on_result`; None stands for an error.
+
+        A reply that arrives after `stop` is ignored.
+        """
+        token = self._asked = object()
 
         def answered(result: Result) -> None:
-            if self._asked is not asked:
+            if self._asked is not token:
                 return
             self._asked = None
             if isinstance(result, list):

@@ -1,12 +1,12 @@
-"""Which places a group owns, and which are on their way to it or from it: a part of its replicated state.
+"""The token ranges that a group owns, and those moving to or from it. Part of its replicated state.
 
-The rules, from which it follows that no place is ever owned twice:
+These rules ensure that no token ever has two owners:
 
-- Places are owned by the group that was founded with them, until it has closed them for a move.
-- The target of a move begins to own them with `finish`, an entry of its own log, which its source sends only
-  after it has closed them. Whether a move is finished or refused is decided there, once: the first entry that
-  says so counts.
-- The source opens its places again only when the target has refused.
+- A group owns the ranges that it was founded with, until it closes them for a move.
+- The target of a move starts to own the ranges with `finish`, an entry of its own log, which the source sends
+  only after it has closed them. The target's log decides once whether a move is finished or refused: the
+  first such entry counts.
+- The source reopens its ranges only after the target has refused.
 
 A group takes part in one move at a time.
 """
@@ -23,33 +23,33 @@ from ..placement.space import HASHES, SLOTS, Space, hashed_part
 Settlement: TypeAlias = Literal["gave", "kept", "took", "refused"]
 
 MAX_SETTLED = 256
-"""The number of finished moves that are remembered, so that retries get the same answer."""
+"""The number of finished moves that are remembered, so that retries get the same reply."""
 
 
 class Giving(msgspec.Struct, array_like=True):
-    """The source's side."""
+    """The state of a move at its source. `places` are the token ranges that move."""
 
     move: int
     places: Intervals
     to: GroupId
     closed: bool = False
-    """These places are served by nobody, until the target has decided."""
+    """Whether the source has stopped serving the ranges. Nobody serves them until the target has decided."""
     changed: dict[bytes, int] = {}
     """Keys that were written since the move began, and the index of the last write of each."""
 
 
 class Taking(msgspec.Struct, array_like=True, omit_defaults=True):
-    """The target's side."""
+    """The state of a move at its target. `places` are the token ranges that move."""
 
     move: int
     places: Intervals
     source: GroupId
     last: int = 0
-    """The number of the part that came last; one with a lower number comes from a leader of before."""
+    """The number of the latest batch. A batch with a lower number comes from a former leader."""
     copied: bytes | None = None
     """Every key up to this one was copied, as it was at some time since the move began."""
     chunked: int = 0
-    """The number of the latest part that began to arrive in chunks."""
+    """The number of the latest batch that began to arrive in chunks."""
 
 
 class Ownership(msgspec.Struct, array_like=True):
@@ -61,19 +61,23 @@ class Ownership(msgspec.Struct, array_like=True):
     giving: Giving | None = None
     taking: Taking | None = None
     gone: tuple[tuple[Intervals, GroupId], ...] = ()
-    """Where places went that were owned once, the latest first."""
+    """The ranges that this group once owned, each with the group that it went to, latest first."""
     settled: dict[int, Settlement] = {}
+    """The outcome of each recently finished move."""
     map_version: int = 0
-    """Members with an older map do not serve clients: they would take a part of a counter for the whole."""
+    """The minimum map version for serving clients.
+
+    With an older map, a member would mistake one sub-shard of a counter for the whole counter.
+    """
 
     def settle(self, move: int, outcome: Settlement) -> None:
-        """A move is over."""
+        """Records how a move ended, and forgets the oldest outcomes beyond MAX_SETTLED."""
         self.settled[move] = outcome
         while len(self.settled) > MAX_SETTLED:
             del self.settled[next(iter(self.settled))]
 
     def whereabouts(self, place: bytes) -> GroupId | None:
-        """The group that a place went to; None where that is not known."""
+        """Returns the group to which this group gave a token; None if that is unknown."""
         return next((to for intervals, to in self.gone if holds(intervals, place)), None)
 
 
@@ -92,7 +96,7 @@ def decode_ownership(data: bytes) -> Ownership:
 
 
 def key_filter(space: Space, places: Intervals) -> Callable[[bytes], bool]:
-    """Whether a key lies in these places: made once for each change, as every command asks."""
+    """Returns a fast test of whether a key lies in `ranges`. Build it once, since every command uses it."""
     if space.kind == "keys":
         return lambda key: holds(places, key)
     slot_of = HASHES[space.hash]
@@ -101,7 +105,7 @@ def key_filter(space: Space, places: Intervals) -> Callable[[bytes], bool]:
         first, last = int.from_bytes(start), SLOTS if end is None else int.from_bytes(end)
         inside[first:last] = b"\x01" * (last - first)
 
-    def has(key: bytes) -> bool:
+    def contains_key(key: bytes) -> bool:
         return inside[slot_of(hashed_part(key) if b"{" in key else key)] == 1
 
-    return has
+    return contains_key

@@ -1,21 +1,21 @@
-"""The guards of a store's moves that a test of the lab may switch off, each alone (`break_rule`)."""
+"""Deliberate bugs for teaching: guards of shard moves that `break_rule` can switch off, one at a time."""
 
 from typing import Literal, TypeAlias, get_args
 
 Rule: TypeAlias = Literal["finishBeforeClose", "serveAnything", "reopenUnasked", "partsWithoutNumbers"]
 """Each removes one guard, and adds nothing:
 
-- `finishBeforeClose`: the target takes the places over while their source still serves them.
-- `serveAnything`: a command is applied without asking whether its keys are the shard's own.
-- `reopenUnasked`: a source that does not hear from the target opens the places again.
-- `partsWithoutNumbers`: the target takes in what a leader of before has sent, however late it comes.
+- `finishBeforeClose`: the target takes over the ranges while their source still serves them.
+- `serveAnything`: a command is applied without checking that the shard owns its keys.
+- `reopenUnasked`: a source that gets no reply from the target reopens the ranges.
+- `partsWithoutNumbers`: the target accepts a former leader's batch, however late it arrives.
 """
 
 RULES: tuple[Rule, ...] = get_args(Rule)
 
 
 def rule_named(name: str | None) -> Rule | None:
-    """The rule of that name; raises ValueError for one that there is not."""
+    """Returns the rule with this name, or None for None; raises ValueError for an unknown name."""
     if name is None:
         return None
     for rule in RULES:

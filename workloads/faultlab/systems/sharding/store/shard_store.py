@@ -1,7 +1,8 @@
-"""One shard's state machine: the key-value store of raft/kv/store.py, which knows which keys are its own.
+"""One shard's state machine: the key-value store of raft/kv/store.py, plus the ranges that it owns.
 
-Every command is held against that when it is applied, as a route may be old and a leader may not know yet
-what was decided before it. What is refused has not happened, and says where to ask instead.
+Ownership is checked when each command is applied, because a route may be out of date, and a leader may not
+yet have applied what its predecessor committed. A refused command has had no effect, and the refusal says
+where to send it instead.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -31,8 +32,10 @@ from .steps import FIRST_STEP, Item, Step
 OLD_MAP = error_line("TRYAGAIN this node's map of the store is out of date; nothing happened, try again")
 CLOSED = error_line("TRYAGAIN these keys are moving to another shard; nothing happened, try again")
 ELSEWHERE = "-ELSEWHERE "
-"""Begins the refusal of keys that are not here; the number of the group that has them follows, 0 if
-unknown."""
+"""The prefix of the error for keys that this group does not own.
+
+The number of the owning group follows, or 0 if it is unknown.
+"""
 MAX_RANGE_KEYS = 5000
 FIRST_LOG_VERSION = 2
 """The log version of the first release with shards. Every node knows it, so no group has to hear from all of
@@ -47,8 +50,11 @@ _KEYS: dict[int, slice] = {
     **dict.fromkeys((Op.MGET, Op.EXISTS), _ALL_BEHIND),
     **dict.fromkeys((Op.TICK, Op.DBSIZE, Op.KEYS, Op.SCAN), _NO_KEYS),
 }
-"""Which elements of a command are keys. There are no transactions and no sessions: a client's would rest on
-the log of one shard, and its keys move on."""
+"""The elements of each command that are keys.
+
+Transactions and sessions are not supported, because they would depend on one shard's log while the client's
+keys can move to other shards.
+"""
 _ON_ONE_KEY = {
     op: row.run
     for op, row in INSTRUCTIONS.items()
@@ -59,7 +65,8 @@ _LISTINGS = frozenset((Op.DBSIZE, Op.KEYS, Op.SCAN))
 
 
 class ShardStore(KeyValueStore):
-    """The map, and what of the places it owns."""
+    """A key-value store that serves only the token ranges that it owns, and can move them to
+    another group."""
 
     _quick: ClassVar[Mapping[int, Callable[[Keyspace, list[Any]], Result]]] = {}
 
@@ -70,8 +77,12 @@ class ShardStore(KeyValueStore):
         rule: Rule | None = None,
         knows: Callable[[], int] | None = None,
     ) -> None:
-        """`on_change(move, places, owned)`: this state has begun, or ceased, to own places. `rule`: the guard
-        that is switched off. `knows()`: the version of the map that this node has; None: every one."""
+        """Creates an empty store that owns nothing yet.
+
+        `on_change(move, ranges, owned)` is called when the store starts or stops owning ranges. `rule` is the
+        guard to switch off. `get_map_version()` returns the version of this node's map; without it, the map
+        is assumed to be current.
+        """
         super().__init__()
         self.log_version = FIRST_LOG_VERSION
         self.ownership = Ownership(space)
@@ -99,10 +110,10 @@ class ShardStore(KeyValueStore):
             Step.COUNT: self._count,
         }
 
-    # The key-value store, as raft/kv/store.py says.
+    # Overrides of KeyValueStore (raft/kv/store.py).
 
     def read(self, command: bytes) -> Result:
-        """Answers a read if this shard owns its keys."""
+        """Executes a read if this shard owns its keys, and otherwise returns an error reply."""
         args = _decode(command)
         op = args[0]
         if op >= FIRST_STEP:
@@ -132,6 +143,7 @@ class ShardStore(KeyValueStore):
         )
 
     def _perform_other(self, args: list[Any]) -> Result:
+        """Applies a step of a move, or a client's write if this shard owns its keys."""
         op = args[0]
         run = _ON_ONE_KEY.get(op)
         if run is not None and self.ownership.giving is None and self._owns(args[1]):
@@ -151,7 +163,7 @@ class ShardStore(KeyValueStore):
 
     @property
     def knows_too_little(self) -> bool:
-        """Whether this node's map is older than it may be for who serves these keys."""
+        """Whether this node's map is older than the version that serving this group's keys requires."""
         needed = self.ownership.map_version
         return needed > 0 and self._knows is not None and self._knows() < needed
 
@@ -163,18 +175,20 @@ class ShardStore(KeyValueStore):
     # The mover's interface (mover.py).
 
     def keys_in(self, places: Intervals, after: bytes | None) -> list[bytes]:
-        """The keys in these places, behind `after`, the last one first."""
+        """Returns the keys in `ranges` that sort after `after`, in descending order."""
         inside = key_filter(self.ownership.space, places)
-        return sorted((k for k in self._data if (after is None or k > after) and inside(k)), reverse=True)
+        return sorted(
+            (key for key in self._data if (after is None or key > after) and inside(key)), reverse=True
+        )
 
     def item(self, key: bytes) -> Item:
-        """A key as it is now."""
+        """Returns the key with its current value and deadline, for sending to another group."""
         return item_of(self._data, key)
 
     # Key ownership.
 
     def _refusal(self, keys: slice, args: list[Any]) -> str | None:
-        """Why these keys are not served here; None where they are."""
+        """Returns the error reply if any of the command's keys is not served here, or else None."""
         if self._rule == "serveAnything":
             return None
         owns = self._owns
@@ -184,35 +198,36 @@ class ShardStore(KeyValueStore):
         return None
 
     def _redirect(self, key: bytes) -> str:
+        """Returns the error reply for a key that is not served here: it is in a cutover, or elsewhere."""
         ownership = self.ownership
-        place = ownership.space.place(key)
+        token = ownership.space.place(key)
         giving = ownership.giving
-        if giving is not None and giving.closed and any(piece.holds(place) for piece in giving.places):
+        if giving is not None and giving.closed and any(piece.holds(token) for piece in giving.places):
             return CLOSED
-        return f"{ELSEWHERE}{ownership.whereabouts(place) or 0}"
+        return f"{ELSEWHERE}{ownership.whereabouts(token) or 0}"
 
     @property
     def _has_foreign_keys(self) -> bool:
-        """Whether there are keys here that the shard does not own: no longer, or not yet."""
+        """Whether the store may contain keys that the shard does not own yet, or no longer owns."""
         ownership = self.ownership
         return ownership.taking is not None or (ownership.giving is not None and ownership.giving.closed)
 
     def _list_own(self, args: list[Any]) -> Result:
-        """DBSIZE, KEYS and SCAN while the group stores keys that it does not own."""
+        """Executes DBSIZE, KEYS or SCAN, leaving out the keys that the group stores but does not own."""
         owns = self._owns
         if args[0] == Op.DBSIZE:
             return sum(map(owns, self._data))
-        answer = INSTRUCTIONS[args[0]].run(self._data, args)
-        if not isinstance(answer, list):
-            return answer
+        result = INSTRUCTIONS[args[0]].run(self._data, args)
+        if not isinstance(result, list):
+            return result
         if args[0] == Op.KEYS:
-            return [key for key in answer if isinstance(key, bytes) and owns(key)]
-        cursor, keys = answer
+            return [key for key in result if isinstance(key, bytes) and owns(key)]
+        cursor, keys = result
         assert isinstance(keys, list)
         return [cursor, [key for key in keys if isinstance(key, bytes) and owns(key)]]
 
     def _own(self, places: Intervals, move: int, *, owned: bool) -> None:
-        """These places are the shard's from now on, or no longer."""
+        """Adds `ranges` to the shard's owned ranges, or removes them, and calls `on_change`."""
         before = self.ownership.owned
         self.ownership.owned = union(before, places) if owned else difference(before, places)
         self._update_owned_ranges()
@@ -227,7 +242,7 @@ class ShardStore(KeyValueStore):
         for key in [key for key in data if not owns(key)]:
             data.remove(key)
 
-    # The steps of a move (steps.py).
+    # The steps of a move; steps.py describes each.
 
     def _found(self, places: Any) -> Result:
         if not self.ownership.founded:
@@ -240,10 +255,10 @@ class ShardStore(KeyValueStore):
         if move not in ownership.settled and (ownership.giving is None or ownership.giving.move != move):
             if ownership.giving is not None or ownership.taking is not None:
                 return error_line("BUSY this group takes part in another move")
-            wanted = _intervals(places)
-            if not wanted or intersection(wanted, ownership.owned) != wanted:
+            intervals = _intervals(places)
+            if not intervals or intersection(intervals, ownership.owned) != intervals:
                 return error_line("ERR this group does not own all of these ranges")
-            ownership.giving = Giving(move, wanted, to)
+            ownership.giving = Giving(move, intervals, to)
         return self._ask(move)
 
     def _close(self, move: int) -> Result:
@@ -277,10 +292,10 @@ class ShardStore(KeyValueStore):
         if move not in ownership.settled and (ownership.taking is None or ownership.taking.move != move):
             if ownership.giving is not None or ownership.taking is not None:
                 return error_line("BUSY this group takes part in another move")
-            wanted = _intervals(places)
-            if intersection(wanted, ownership.owned):
+            intervals = _intervals(places)
+            if intersection(intervals, ownership.owned):
                 return error_line("ERR this group owns some of these ranges already")
-            ownership.taking = Taking(move, wanted, source)
+            ownership.taking = Taking(move, intervals, source)
             ownership.founded = True
         return self._ask(move)
 
@@ -290,8 +305,8 @@ class ShardStore(KeyValueStore):
             taking.last = number
             if copied is not None:
                 taking.copied = copied
-            for item in items:
-                put_item(self._data, item)
+            for copied_item in items:
+                put_item(self._data, copied_item)
         return self._ask(move)
 
     def _chunk(self, move: int, number: int, position: int, count: int, data: bytes) -> Result:
@@ -308,8 +323,8 @@ class ShardStore(KeyValueStore):
     def _finish(self, move: int, number: int, items: list[Item], map_version: int) -> Result:
         taking = self._taking(move)
         if taking is not None and self._is_new(number, taking):
-            for item in items:
-                put_item(self._data, item)
+            for changed_item in items:
+                put_item(self._data, changed_item)
             ownership = self.ownership
             ownership.taking = None
             self._chunks.clear()
@@ -320,7 +335,7 @@ class ShardStore(KeyValueStore):
         return self._ask(move)
 
     def _is_new(self, number: int, taking: Taking) -> bool:
-        """Whether a part is not one that comes late, from a leader of before."""
+        """Returns whether a batch is newer than the last one, and so not a late one from a former leader."""
         return number > taking.last or self._rule == "partsWithoutNumbers"
 
     def _know(self, map_version: int) -> Result:
@@ -344,11 +359,13 @@ class ShardStore(KeyValueStore):
         taking = self.ownership.taking
         return taking if taking is not None and taking.move == move else None
 
-    # Questions.
+    # Queries.
 
     def _ask(self, move: int) -> Result:
-        """`[state]`: how the move ended here, or `giving`, `closed`, `taking`, `unknown`; of `taking` the
-        number of the last part and the last key that was copied come behind it."""
+        """Returns `[state]`: the move's outcome in this group, or `giving`, `closed`, `taking` or `unknown`.
+
+        For `taking`, the number of the last batch and the last copied key follow.
+        """
         outcome = self.ownership.settled.get(move)
         if outcome is not None:
             return [outcome.encode()]
@@ -360,12 +377,18 @@ class ShardStore(KeyValueStore):
         return [b"unknown"]
 
     def _range(self, start: bytes, end: bytes | None, limit: int, values: bool) -> Result:
+        """Returns the first `limit` keys from `start` up to `end`; with `values`, each followed by
+        its value."""
         keys = nsmallest(min(limit, MAX_RANGE_KEYS), self._range_commands(start, end))
         if not values:
             return list[Result](keys)
-        return [part for key in keys for part in (key, _text(self._data[key]))]
+        rows: list[Result] = []
+        for key in keys:
+            rows += (key, _text(self._data[key]))
+        return rows
 
     def _count(self, start: bytes, end: bytes | None, total: bool) -> Result:
+        """Returns the number of keys in the range; with `total`, [number of integer values, their sum]."""
         keys = self._range_commands(start, end)
         if not total:
             return len(keys)
@@ -373,6 +396,7 @@ class ShardStore(KeyValueStore):
         return [len(numbers), sum(numbers)]
 
     def _range_commands(self, start: bytes, end: bytes | None) -> list[bytes]:
+        """Returns the owned keys from `start` up to `end`, in no particular order."""
         owns = self._owns if self._has_foreign_keys else None
         return [
             key
@@ -388,13 +412,13 @@ def _intervals(places: Any) -> Intervals:
 def _without(
     gone: Sequence[tuple[Intervals, GroupId]], places: Intervals
 ) -> tuple[tuple[Intervals, GroupId], ...]:
-    """Keeps only the records about other places."""
-    left = [(difference(intervals, places), to) for intervals, to in gone]
-    return tuple((intervals, to) for intervals, to in left if intervals)
+    """Returns the records of `Ownership.gone` with `ranges` cut out of them."""
+    remaining = [(difference(intervals, places), to) for intervals, to in gone]
+    return tuple((intervals, to) for intervals, to in remaining if intervals)
 
 
 def _text(value: Value) -> bytes | None:
-    """Returns a string's value; other types have no value that fits on a line."""
+    """Returns the value if it is a string, and None for any other type."""
     return value if isinstance(value, bytes) else None
 
 

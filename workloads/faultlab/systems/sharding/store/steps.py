@@ -1,18 +1,19 @@
-"""The steps by which places pass from one group to another, as commands of the two groups' logs.
+"""The steps that move token ranges from one group to another, as commands in the two groups' logs.
 
     source                              target
-    begin: gives these places
-                                        take: they will come
-                                        copy, copy, ...: keys as they are, then those that have changed
-    close: serves them no more
-                                        finish: the last changes; it owns them from here on
-    gave: drops what it had
-                                        or refuse, until then: it will not have them
-    or keep: it serves them again
+    begin: starts to record changes
+                                        take: prepares to receive the ranges
+                                        copy, copy, ...: all keys, then those that changed meanwhile
+    close: stops serving the ranges
+                                        finish: the last changes; it owns the ranges from here on
+    gave: drops the moved keys
 
-A copy or finish that is too long for one log entry travels in chunks, and takes effect with the last one.
+Until `finish`, the target may instead `refuse` the move. The source then applies `keep`, and serves the
+ranges again.
 
-Each step is idempotent, and returns the move's current state.
+A `copy` or `finish` that is too long for one log entry is sent in chunks, and takes effect with the last one.
+
+Each step is idempotent, and returns the move's current state. The functions here encode the steps.
 """
 
 from collections.abc import Sequence
@@ -25,12 +26,15 @@ from ..placement.intervals import Intervals
 from ..placement.shard_map import GroupId
 
 FIRST_STEP = 64
-"""Beyond every op of the key-value store's commands (raft/kv/data/instruction.py)."""
+"""The lowest op of a step, above every op of the key-value store (raft/kv/data/instruction.py)."""
 
 
 @unique
 class Step(IntEnum):
-    """Part of the log's format: a number keeps its meaning for ever, and stays below 128."""
+    """The ops of a shard's own commands.
+
+    Part of the log format: a number never changes, and stays below 128.
+    """
 
     FOUND = 64
     BEGIN = 65
@@ -38,20 +42,20 @@ class Step(IntEnum):
     GAVE = 67
     KEEP = 68
     CHUNK = 69
-    """Only for groups whose nodes all know it (versions.py)."""
+    """Sent only to groups whose nodes all support it (versions.py)."""
     TAKE = 70
     COPY = 71
     FINISH = 72
     REFUSE = 73
     KNOW = 74
     ASK = 80
-    """A read, as those that follow."""
+    """This op and the following ones are reads."""
     RANGE = 81
     COUNT = 82
 
 
 Item: TypeAlias = tuple[bytes, Any, int]
-"""A key, its value in plain types (None: it is gone), and its deadline in log time (0: none)."""
+"""A key, its value in plain types (None if it was deleted), and its deadline in log time (0 for none)."""
 
 _ARRAYS_END = 0xA0
 """The end of MessagePack's short array tags; only in these arrays is the op the second byte."""
@@ -60,77 +64,84 @@ _decode = msgspec.msgpack.Decoder(list).decode
 
 
 def found(places: Intervals) -> bytes:
-    """The first places of a group, which nobody has had before."""
+    """Encodes the step that gives a group of the first map its initial ranges."""
     return _encode((Step.FOUND, places))
 
 
 def begin(move: int, places: Intervals, to: GroupId) -> bytes:
-    """The source gives these places away."""
+    """Encodes the step with which the source starts to move `ranges` to the group `to`."""
     return _encode((Step.BEGIN, move, places, to))
 
 
 def close(move: int) -> bytes:
-    """The source stops serving them."""
+    """Encodes the step with which the source stops serving the moving ranges."""
     return _encode((Step.CLOSE, move))
 
 
 def gave(move: int) -> bytes:
-    """The target has them."""
+    """Encodes the step with which the source drops the moved keys, once the target owns them."""
     return _encode((Step.GAVE, move))
 
 
 def keep(move: int) -> bytes:
-    """The target will not have them."""
+    """Encodes the step with which the source keeps the ranges, after the target has refused them."""
     return _encode((Step.KEEP, move))
 
 
 def take(move: int, places: Intervals, source: GroupId) -> bytes:
-    """The target is to have them."""
+    """Encodes the step with which the target prepares to receive `ranges`."""
     return _encode((Step.TAKE, move, places, source))
 
 
 def copy(move: int, number: int, copied: bytes | None, items: Sequence[Item]) -> bytes:
-    """Keys for the target. `number` grows with every part and every leader of the source. `copied`: up to
-    this key all are there; None: this part is of changes."""
+    """Encodes a batch of keys for the target.
+
+    `number` grows with every batch and every leader of the source. `copied` is the key up to which all keys
+    have now been sent, or None for a batch of changes.
+    """
     return _encode((Step.COPY, move, number, copied, items))
 
 
 def finish(move: int, number: int, items: Sequence[Item], map_version: int = 0) -> bytes:
-    """The last changes: from here on the target owns the places. `map_version`: the source's, from `know`."""
+    """Encodes the last batch of changes, with which the target starts to own the ranges.
+
+    `map_version` is the minimum map version of the source (see `encode_require_map_version`).
+    """
     return _encode((Step.FINISH, move, number, items, map_version))
 
 
 def chunk(move: int, number: int, position: int, count: int, data: bytes) -> bytes:
-    """Chunk `position` (from 0) of `count` of the encoded `copy` or `finish` with this `number`."""
+    """Encodes chunk `position` (from 0) of the `count` chunks of the batch with this `number`."""
     return _encode((Step.CHUNK, move, number, position, count, data))
 
 
 def know(map_version: int) -> bytes:
-    """Sets the minimum map version that a node needs to serve this group's keys."""
+    """Encodes the step that sets the minimum map version with which a node may serve this group's keys."""
     return _encode((Step.KNOW, map_version))
 
 
 def is_beyond(command: bytes, map_version: int) -> bool:
-    """Whether a step refers to a later map version than this one."""
+    """Returns whether the command is a step that requires a later map version than `map_version`."""
     return command[1] == Step.KNOW and command[0] < _ARRAYS_END and _decode(command)[1] > map_version
 
 
 def refuse(move: int) -> bytes:
-    """The target will not have them, unless it has them already."""
+    """Encodes the step with which the target refuses the move, unless it has already finished."""
     return _encode((Step.REFUSE, move))
 
 
 def ask(move: int) -> bytes:
-    """Builds the query for a move's state at its source or target."""
+    """Encodes the query for a move's state at its source or target."""
     return _encode((Step.ASK, move))
 
 
 def read_range(start: bytes, end: bytes | None, limit: int, values: bool) -> bytes:
-    """Keys from `start` on, up to but without `end`, in order, `limit` at most; with their values, if
-    asked."""
+    """Encodes a read of the first `limit` keys from `start` up to but excluding `end`, optionally with
+    values.
+    """
     return _encode((Step.RANGE, start, end, limit, values))
 
 
 def count(start: bytes, end: bytes | None, total: bool) -> bytes:
-    """How many keys there are from `start` up to `end`; with `total` the sum of their numbers behind it."""
+    """Encodes a query for the number of keys from `start` up to `end`; with `total`, for their sum too."""
     return _encode((Step.COUNT, start, end, total))

@@ -261,6 +261,7 @@ def _all_members(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _zrange(data: Keyspace, args: list[Any]) -> Result:
+    """Returns a sorted set's members from rank `start` to `stop`, inclusive, optionally with their scores."""
     _, key, start, stop, backwards, with_scores = args
     value = _find(data, key, _SORTED)
     if not isinstance(value, Collection):

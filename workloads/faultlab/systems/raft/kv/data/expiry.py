@@ -154,6 +154,7 @@ def _prepare_ttl(unit_ms: int, until: bool, args: list[bytes]) -> Prepared:
 
 
 def _set_until(data: Keyspace, args: list[Any]) -> Result:
+    """Executes a SET that has an expiry option or KEEPTTL."""
     _, key, value, flags, when, amount_ms, _ = args
     old = data.get(key)
     returns_old = flags & SetFlags.GET

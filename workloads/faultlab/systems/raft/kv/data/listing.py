@@ -80,6 +80,7 @@ def _dbsize(data: Keyspace, _args: list[Any]) -> Result:
 
 
 def _keys(data: Keyspace, args: list[Any]) -> Result:
+    """Executes KEYS: returns all matching keys, or an error if the store is too large to scan at once."""
     if len(data) > MAX_KEYS:
         return error_line(
             f"ERR KEYS scans at most {MAX_KEYS} keys and there are {len(data)}; SCAN goes through them step "

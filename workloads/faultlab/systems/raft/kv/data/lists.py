@@ -135,6 +135,7 @@ def _llen(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _lrange(data: Keyspace, args: list[Any]) -> Result:
+    """Executes LRANGE: returns a list's values from `start` to `stop`, inclusive."""
     _, key, start, stop = args
     values = _slice_of(data.get(key), start, stop)
     if values is None:

@@ -114,6 +114,7 @@ def _prepare_step(sign: int, args: list[bytes]) -> Prepared:
 
 
 def _set(data: Keyspace, args: list[Any]) -> Result:
+    """Executes a SET without an expiry option, which clears the key's deadline."""
     if len(args) == 3:
         data[args[1]] = args[2]
         if data.expires:
@@ -132,6 +133,7 @@ def _set(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _incr(data: Keyspace, args: list[Any]) -> Result:
+    """Adds a step to an integer value, treating a missing key as 0, and returns the new value."""
     _, key, step = args
     value = data.get(key, b"0")
     if type(value) is not bytes:
@@ -147,6 +149,7 @@ def _incr(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _cas(data: Keyspace, args: list[Any]) -> Result:
+    """Sets a key if it has the expected value; returns 1 if it did, and 0 otherwise."""
     _, key, expected, new = args
     value = data.get(key)
     if value != expected:

@@ -28,8 +28,10 @@ LOG_VERSION = 2
 
 _MODULES = (strings, lists, collection_commands, keys, listing, expiry)
 
-_ALL_COMMANDS = tuple(chain.from_iterable(module.COMMANDS for module in _MODULES))
-_ALL_INSTRUCTIONS = tuple(chain.from_iterable(module.INSTRUCTIONS for module in _MODULES))
+_ALL_COMMANDS: tuple[Command, ...] = tuple(chain.from_iterable(module.COMMANDS for module in _MODULES))
+_ALL_INSTRUCTIONS: tuple[Instruction, ...] = tuple(
+    chain.from_iterable(module.INSTRUCTIONS for module in _MODULES)
+)
 
 COMMANDS: Mapping[str, Command] = MappingProxyType({row.spec.name: row for row in _ALL_COMMANDS})
 """The commands by upper-case name."""

@@ -1,1 +1,1 @@
-"""Serves keys that a mitigation applies to: cached, split into parts, or scattered."""
+"""Serves keys that a mitigation applies to: cached, sub-sharded or scattered keys."""

@@ -1,7 +1,8 @@
-"""Reads of hot keys that any node answers from a short-lived cache (`Cached`).
+"""Serves reads of hot keys from a short-lived cache on any node (`Cached`).
 
-An answer may be as old as the rule says, counted from when this node asked for it, so that no clock but its
-own matters. While one request is under way others wait for its answer, if that comes in time for them.
+A reply may be as old as the rule allows. Its age counts from when this node requested it, so only this node's
+clock matters. While one request is in flight, other reads wait for its reply and use it if it is fresh
+enough.
 """
 
 from collections.abc import Callable
@@ -12,12 +13,12 @@ from faultlab.runtime.resp.handler import Slot
 from faultlab.systems.sharding.router.continuation import Then, is_error
 
 MAX_ANSWERS = 256
-"""Kept at once; the oldest goes."""
+"""The limit on cached replies. The oldest is evicted first."""
 
 Ask: TypeAlias = Callable[[Slot], None]
-"""Asks the shard."""
+"""Sends the read to its shard, with a slot for the reply."""
 Give: TypeAlias = Callable[[Result, Slot], None]
-"""Answers a client with what is known here, as soon as the node's capacity allows."""
+"""Gives a client a cached result, as soon as the node's capacity allows."""
 
 
 class _Entry:
@@ -40,7 +41,7 @@ class Cache:
         self._entries: dict[bytes, _Entry] = {}
 
     def read(self, command: bytes, for_s: float, slot: Slot, ask: Ask, give: Give) -> None:
-        """Answers a read with what is at most `for_s` old."""
+        """Serves a read from a reply that is at most `max_age_s` old, fetching a new one if necessary."""
         now_s = self._time_s()
         entry = self._entries.get(command)
         if entry is not None and now_s - entry.asked_s <= for_s:
@@ -55,17 +56,17 @@ class Cache:
         if len(self._entries) > MAX_ANSWERS:
             del self._entries[next(iter(self._entries))]
 
-        def answered(result: Result) -> None:
+        def on_reply(result: Result) -> None:
             entry.result, entry.there = result, True
             if is_error(result) and self._entries.get(command) is entry:
                 del self._entries[command]
             slot.resolve(result, None, None)
             waiting, entry.waiting = entry.waiting, []
-            in_time = self._time_s() - entry.asked_s <= for_s
+            is_fresh = self._time_s() - entry.asked_s <= for_s
             for other in waiting:
-                if in_time or is_error(result):
+                if is_fresh or is_error(result):
                     give(result, other)
                 else:
                     self.read(command, for_s, other, ask, give)
 
-        ask(Then(answered))
+        ask(Then(on_reply))

@@ -1,14 +1,15 @@
-"""A hot counter in parts (`SubSharded`): each write goes to one of them, a read adds them up.
+"""Serves sub-sharded counters (`SubSharded`): each write goes to one sub-shard, and a read adds them up.
 
-The key itself is the first part and goes on counting, so a node that does not know the rule yet loses nothing
-when it adds. What it must not do is read or set the key alone: the key's leader refuses that (rule_book.py).
-So a node writes the other parts only if that leader and all read replicas confirmed the rule within
-CONFIRMED_S, and the shard's log records it: a later leader with an older map then refuses to serve. When the
-heat has gone (`written` is False) all goes to the key again, and reads still add up.
+The key itself is the first sub-shard and keeps counting, so a node that does not know the rule yet loses
+nothing when it increments. But such a node must not read or set the key alone, and the key's leader refuses
+that (rule_book.py). So a node writes the other sub-shards only if that leader and all read replicas have
+confirmed the rule within CONFIRMATION_TTL_S, and the shard's log records it. A later leader with an older map
+then refuses to serve. Once the counter has cooled (`written` is False), all writes go to the key again, but
+reads still add up.
 
-What a reader sees is the sum of parts that were read one after another: each as it was at some time since the
-request. INCR and its kind answer with the part that they have changed. SET and DEL empty the other parts
-first, which others may see. Commands that have to know the whole before they write are refused.
+A read returns the sum of sub-shards that were read at different times, each at some time after the request.
+INCR and similar commands return the value of the sub-shard that they changed. SET and DEL delete the other
+sub-shards first, which other clients may observe. Commands that need the total before they write are refused.
 """
 
 from collections.abc import Callable, Mapping
@@ -40,14 +41,15 @@ _NOT_IN_PARTS = error_line(
 
 
 def add_up(values: list[Any]) -> bytes | None:
-    """The whole of a counter from its parts; None where there is none of them."""
-    there = [value for value in values if value is not None]
-    if not there:
+    """Returns the sum of a counter's sub-shards; None if none exists, and the first if any is not
+    an integer."""
+    present = [value for value in values if value is not None]
+    if not present:
         return None
     try:
-        return b"%d" % sum(map(int, there))
+        return b"%d" % sum(map(int, present))
     except ValueError:
-        first: bytes = there[0]
+        first: bytes = present[0]
         return first
 
 
@@ -57,7 +59,7 @@ _ANSWERS: Mapping[int, tuple[int, Callable[[Any], Result]]] = {
     Op.EXISTS: (Op.EXISTS, lambda number: int(number > 0)),
     Op.DEL: (Op.DEL, lambda number: int(number > 0)),
 }
-"""By op: the command sent to all parts, and how the client's reply is built."""
+"""The op to send to all sub-shards and the function that builds the client's reply, by the client's op."""
 _SETS = frozenset((Op.SET, Op.SET_UNTIL, Op.MSET))
 
 
@@ -67,21 +69,21 @@ class Counters:
     def __init__(self, shards: Shards) -> None:
         self._shards = shards
         self._asked_s: dict[SubSharded, float] = {}
-        """When the leader of its key was asked last whether it knows the rule."""
+        """When this node last asked the key's servers whether they know each rule."""
         self._known_s: dict[SubSharded, float] = {}
-        """When the last question was asked that it has answered."""
+        """When the latest check was sent that all of the key's servers confirmed."""
         self._turn = 0
 
     def take(self, space: Space, rule: SubSharded, kind: Kind, command: bytes, slot: Slot) -> None:
-        """One command on the counter."""
+        """Executes one command on a sub-sharded counter."""
         names, args = counters(space, rule), _decode(command)
         op = args[0]
         if op == Op.INCR:
             name = self._next(names) if rule.written and self._is_known(rule) else rule.key
             self._send(kind, _encode((op, name, args[2])), name, slot)
         elif op in _ANSWERS:
-            asked, answer = _ANSWERS[op]
-            self._ask_all(kind, asked, names, slot, answer)
+            shard_op, make_reply = _ANSWERS[op]
+            self._ask_all(kind, shard_op, names, slot, make_reply)
         elif op in _SETS:
             self._set(names, command, slot)
         elif kind is Kind.READ:
@@ -90,7 +92,7 @@ class Counters:
             slot.resolve(_NOT_IN_PARTS, None, None)
 
     def _is_known(self, rule: SubSharded) -> bool:
-        """Whether all who answer reads of the key know the rule. Asks them again in time."""
+        """Returns whether all servers of the key have recently confirmed the rule, and renews that early."""
         now_s = self._shards.time_s()
         if now_s - self._asked_s.get(rule, -CONFIRMED_S) >= CONFIRMED_S / 4:
             if len(self._asked_s) > MAX_REMEMBERED:
@@ -105,14 +107,14 @@ class Counters:
         servers = router.servers_of(rule.key)
         pending = set(servers)
 
-        def answered(server: str, result: Result) -> None:
+        def on_reply(server: str, result: Result) -> None:
             if not is_error(result):
                 pending.discard(server)
                 if not pending:
                     self._known_s[rule] = now_s
 
         for server in servers:
-            router.ask_node(server, rule.key, question, Then(partial(answered, server)))
+            router.ask_node(server, rule.key, question, Then(partial(on_reply, server)))
 
     def _next(self, names: tuple[bytes, ...]) -> bytes:
         self._turn += 1
@@ -124,25 +126,29 @@ class Counters:
     def _ask_all(
         self, kind: Kind, op: int, names: tuple[bytes, ...], slot: Slot, answer: Callable[[Any], Result]
     ) -> None:
-        def answered(result: Result) -> None:
+        """Sends `op` for all sub-shards, and replies with `make_reply` of the merged result."""
+
+        def on_reply(result: Result) -> None:
             slot.resolve(result if is_error(result) else answer(result), None, None)
 
-        ByKeys(self._shards, kind, op, [(name,) for name in names], Then(answered), knowing=True).start()
+        ByKeys(self._shards, kind, op, [(name,) for name in names], Then(on_reply), knowing=True).start()
 
     def _set(self, names: tuple[bytes, ...], command: bytes, slot: Slot) -> None:
-        def emptied(result: Result) -> None:
+        """Deletes the other sub-shards, and then runs the SET on the key itself."""
+
+        def on_deleted(result: Result) -> None:
             if is_error(result):
                 slot.resolve(result, None, None)
                 return
 
-            def was_set(last: Result) -> None:
+            def on_set(last: Result) -> None:
                 if result and isinstance(last, str) and is_error(last):
                     last = error_line(
                         f"UNKNOWN the old value was partly deleted and no new one was set: {last}"
                     )
                 slot.resolve(last, None, None)
 
-            self._send(Kind.WRITE, command, names[0], Then(was_set))
+            self._send(Kind.WRITE, command, names[0], Then(on_set))
 
         others = [(name,) for name in names[1:]]
-        ByKeys(self._shards, Kind.WRITE, Op.DEL, others, Then(emptied), knowing=True).start()
+        ByKeys(self._shards, Kind.WRITE, Op.DEL, others, Then(on_deleted), knowing=True).start()

@@ -25,7 +25,7 @@ class HotKeyDispatcher:
         self._counters = Counters(Shards(router, maps, timer.time))
 
     def take(self, request: Request) -> bool:
-        """Deals with a request on one key; False where there is no rule for that."""
+        """Handles a single-key request if a rule applies to it; returns whether one did."""
         key = request.key
         assert key is not None
         cached = self._router.book.cached.get(key)
@@ -33,17 +33,18 @@ class HotKeyDispatcher:
             return self._take_moved(request.kind, request.command, key, request.slot)
         kind, command = request.kind, request.command
 
-        def ask(slot: Slot) -> None:
+        def fetch(slot: Slot) -> None:
             if not self._take_moved(kind, command, key, slot):
                 self._router.submit(kind, KNOWING + command, key, slot)
 
-        def give(result: Result, slot: Slot) -> None:
+        def serve_cached(result: Result, slot: Slot) -> None:
             self._service.serve_known(command, key, result, slot)
 
-        self._cache.read(command, cached.for_ms / 1000, request.slot, ask, give)
+        self._cache.read(command, cached.for_ms / 1000, request.slot, fetch, serve_cached)
         return True
 
     def _take_moved(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> bool:
+        """Handles a request for a sub-sharded or scattered key; returns False for any other key."""
         rule, current = self._router.book.moved(key), self._maps.current
         if rule is None or current is None:
             return False

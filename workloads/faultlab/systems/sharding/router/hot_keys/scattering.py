@@ -1,9 +1,10 @@
-"""New keys with a hash in front (`Scattered`), so that those that come in order do not all go to one shard.
+"""Serves scattered keys (`Scattered`), whose hash prefix keeps sequential keys from all going to one shard.
 
-The rule is for keys from `first` on, which is ahead of all that are written when the rule is made: so every
-node knows it before the first of them comes, and a key is in one place only. A node that does not know it is
-refused by the leader of the place where the key would have been (rule_book.py). A key that was there all the
-same is found: what is not at its new place is looked up at the old one.
+The rule applies to keys from `first` on, which lies ahead of all keys that are being written when the rule is
+made. So every node knows the rule before the first such key arrives, and a key is stored in one location
+only. A node that does not know the rule is refused by the leader of the key's original location
+(rule_book.py). A key that existed anyway is still found: what is missing at the new location is looked up at
+the old one.
 """
 
 from typing import Any
@@ -25,7 +26,7 @@ _decode = msgspec.msgpack.Decoder(list).decode
 
 
 def is_missing(result: Result) -> bool:
-    """Whether a command may have answered so for want of the key."""
+    """Returns whether a command could have returned this result because its key does not exist."""
     if isinstance(result, int):
         return result in (0, -2)
     return result is None or result in ([], [None], {}, "+none")
@@ -34,18 +35,18 @@ def is_missing(result: Result) -> bool:
 def take(
     router: Router, space: Space, rule: Scattered, kind: Kind, command: bytes, key: bytes, slot: Slot
 ) -> None:
-    """One command on such a key."""
+    """Executes a command under the key's scattered name. A read or DEL falls back to the original key."""
     args: list[Any] = _decode(command)
     name = args[1] = scattered(space, rule, key)
     if len(name) > MAX_KEY_BYTES:
         slot.resolve(KEY_TOO_LONG, None, None)
         return
 
-    def answered(result: Result) -> None:
+    def on_reply(result: Result) -> None:
         if is_missing(result):
             router.submit(kind, KNOWING + command, key, slot)
         else:
             slot.resolve(result, None, None)
 
     tries_both = kind is Kind.READ or args[0] == Op.DEL
-    router.submit(kind, KNOWING + _encode(args), name, Then(answered) if tries_both else slot)
+    router.submit(kind, KNOWING + _encode(args), name, Then(on_reply) if tries_both else slot)

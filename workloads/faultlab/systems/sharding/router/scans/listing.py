@@ -1,9 +1,9 @@
-"""DBSIZE, KEYS and SCAN over the whole store, answered as if it were not sharded.
+"""DBSIZE, KEYS and SCAN over the whole store, with replies as if it were not sharded.
 
-SCAN's cursor is that of one shard (raft/kv/data/key_index.py): the number of a bucket, by a hash that is the
-same everywhere. All shards are asked to go on from there; what they have read beyond the one that came least
-far is left for next time. So the scan goes through all shards side by side, and a key is met in its bucket
-wherever it lies by then.
+SCAN's cursor is the same as for one shard (raft/kv/data/key_index.py): the number of a bucket, by a hash that
+is the same everywhere. All shards continue from that bucket. Whatever they read beyond the shard that got
+least far is left for the next call. So the scan advances through all shards side by side, and finds a key in
+its bucket whichever shard has it by then.
 """
 
 import zlib
@@ -26,8 +26,7 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 def ask_shard(args: list[Any], shards: int) -> bytes:
-    """Builds the request that each shard gets for such a command. A COUNT of SCAN is meant for all of them
-    together."""
+    """Encodes the command that each shard gets. SCAN's COUNT is divided among the `shards` shards."""
     if args[0] == Op.SCAN:
         _, cursor, pattern, count, kind, prefixes = args
         count = min(count, max(LEAST_COUNT, 2 * count // max(shards, 1)))
@@ -36,43 +35,55 @@ def ask_shard(args: list[Any], shards: int) -> bytes:
 
 
 def _size(answers: Answers) -> Result:
-    return sum(answer for answer in answers.values() if isinstance(answer, int))
+    return sum(reply for reply in answers.values() if isinstance(reply, int))
 
 
 def _keys(answers: Answers) -> Result:
-    keys = [key for answer in answers.values() if isinstance(answer, list) for key in answer]
-    return (
-        keys if sum(len(key) for key in keys if isinstance(key, bytes)) <= MAX_REPLY_BYTES else REPLY_TOO_LONG
-    )
+    keys: list[Result] = []
+    for reply in answers.values():
+        if isinstance(reply, list):
+            keys += reply
+    size = sum(len(key) for key in keys if isinstance(key, bytes))
+    return keys if size <= MAX_REPLY_BYTES else REPLY_TOO_LONG
 
 
 def _scan(answers: Answers) -> Result:
-    """Cursors are numbers of buckets plus one; 0 is behind the last."""
+    """Returns the lowest of the shards' cursors, and the keys in the buckets before it.
+
+    A cursor is a bucket number plus one, and 0 means that the scan is complete.
+    """
     pages: list[Any] = list(answers.values())
     end = min((int(cursor) or BUCKETS + 1 for cursor, _ in pages), default=BUCKETS + 1)
-    read = [key for _, keys in pages for key in keys if zlib.crc32(key) % BUCKETS < end - 1]
-    return [b"%d" % (end if end <= BUCKETS else 0), read]
+    complete: list[Result] = []
+    for _, keys in pages:
+        complete += [key for key in keys if zlib.crc32(key) % BUCKETS < end - 1]
+    return [b"%d" % (end if end <= BUCKETS else 0), complete]
 
 
 SUM_UP: Mapping[int, Callable[[Answers], Result]] = {Op.DBSIZE: _size, Op.KEYS: _keys, Op.SCAN: _scan}
-"""By op: the store's answer from those of its shards."""
+"""The function that merges the shards' replies into the store's reply, by op."""
 
 
 def without_names(args: list[Any]) -> list[Any]:
-    """KEYS or SCAN for all keys: where rules have changed names, no pattern fits what shards have."""
+    """Returns KEYS or SCAN without its pattern and prefixes, which would not match names that
+    rules produced."""
     if args[0] == Op.KEYS:
         return [Op.KEYS, b"*", None]
     return [Op.SCAN, args[1], b"*", *args[3:5], None]
 
 
 def renamed(args: list[Any], result: Any, only: Callable[[bytes], bool] = lambda _name: True) -> Result:
-    """The answer to that, as the client would have it: with its own names, of the keys that it asked for."""
+    """Converts the result of `remove_filters(args)` into the reply to `args`.
+
+    Maps the stored names that `keep_name` accepts back to the client's keys, and applies the pattern and
+    prefixes.
+    """
     if isinstance(result, str):
         return result
     pattern, prefixes = args[1 if args[0] == Op.KEYS else 2], args[-1]
     matches = compile_glob(pattern).fullmatch
-    begins = (b"",) if prefixes is None else tuple(prefixes)
+    allowed_prefixes = (b"",) if prefixes is None else tuple(prefixes)
     names = result if args[0] == Op.KEYS else result[1]
     keys = dict.fromkeys(map(original, filter(only, names)))
-    chosen: list[Result] = [key for key in keys if key.startswith(begins) and matches(key)]
-    return chosen if args[0] == Op.KEYS else [result[0], chosen]
+    matching: list[Result] = [key for key in keys if key.startswith(allowed_prefixes) and matches(key)]
+    return matching if args[0] == Op.KEYS else [result[0], matching]

@@ -1,10 +1,11 @@
-"""DBSIZE, KEYS and SCAN for the shards that one node leads, as a node of Redis Cluster answers them.
+"""DBSIZE, KEYS and SCAN for the shards that one node leads, as a node of Redis Cluster serves them.
 
-Each key belongs to one node, so the answers of all nodes add up to the store. A counter that is split into
-parts belongs to the node that leads the key itself.
+Each key belongs to one node, so the replies of all nodes add up to the store. A sub-sharded counter belongs
+to the node that leads the key itself.
 """
 
 from collections.abc import Callable
+from itertools import chain
 from typing import Any
 
 from faultlab.runtime.host import Timer
@@ -32,7 +33,7 @@ class NodeKeys:
         self._owned_ranges = OwnedRanges(maps)
 
     def submit(self, args: list[Any], slot: Slot) -> None:
-        """Answers a decoded DBSIZE, KEYS or SCAN."""
+        """Executes a decoded DBSIZE, KEYS or SCAN, and resolves `slot` with the reply."""
         book = self._router.book
 
         def reply(result: Any) -> None:
@@ -41,27 +42,37 @@ class NodeKeys:
         if args[0] == Op.DBSIZE:
             self._read(args, lambda size: self._merge_counters(size, reply))
         elif book.counters or book.scattered:
-            # The only existing part of a counter may be on another node.
+            # The only existing sub-shard of a counter may be on another node.
             self._read(
                 listing.without_names(args),
-                lambda found: reply(listing.renamed(args, found, self._is_local)),
+                lambda names: reply(listing.renamed(args, names, self._is_local)),
                 all_shards=bool(book.counters),
             )
         else:
             self._read(args, reply)
 
     def _read(self, args: list[Any], then: Callable[[Any], None], *, all_shards: bool = False) -> None:
-        def answered(answers: Answers | str) -> None:
+        """Sends the command to the shards that this node leads, or to all, and merges their replies."""
+
+        def on_replies(answers: Answers | str) -> None:
             then(answers if isinstance(answers, str) else listing.SUM_UP[args[0]](answers))
 
-        only = None if all_shards else self._topology.leads
-        groups = list(filter(only, self._owned_ranges.within(EVERYTHING[0])))
+        group_filter = None if all_shards else self._topology.leads
+        groups = list(filter(group_filter, self._owned_ranges.within(EVERYTHING[0])))
         command = listing.ask_shard(args, len(groups))
         ShardScan(
-            self._router, self._maps, self._timer, self._owned_ranges, EVERYTHING[0], command, answered, only
+            self._router,
+            self._maps,
+            self._timer,
+            self._owned_ranges,
+            EVERYTHING[0],
+            command,
+            on_replies,
+            group_filter,
         ).go_on()
 
     def _is_local(self, name: bytes) -> bool:
+        """Returns whether the client's key behind a stored name belongs to this node."""
         key = original(name)
         return self._stores(key if key in self._router.book.counters else name)
 
@@ -70,20 +81,22 @@ class NodeKeys:
         return group is not None and self._topology.leads(group)
 
     def _merge_counters(self, size: Any, reply: Callable[[Any], None]) -> None:
-        """Corrects a number of stored names so that each split counter counts once."""
+        """Corrects a number of stored names so that each sub-sharded counter counts once, and replies with
+        it.
+        """
         current, rules = self._maps.current, self._router.book.counters.values()
         if is_error(size) or current is None or not rules:
             reply(size)
             return
-        names = [name for rule in rules for name in counters(current.space, rule)]
+        names = list(chain.from_iterable(counters(current.space, rule) for rule in rules))
 
-        def read(values: Any) -> None:
+        def on_values(values: Any) -> None:
             if is_error(values):
                 reply(values)
                 return
-            parts = [name for name, value in zip(names, values, strict=True) if value is not None]
-            keys = set(map(original, parts))
-            reply(max(0, size - sum(map(self._stores, parts))) + sum(map(self._stores, keys)))
+            existing = [name for name, value in zip(names, values, strict=True) if value is not None]
+            keys = set(map(original, existing))
+            reply(max(0, size - sum(map(self._stores, existing))) + sum(map(self._stores, keys)))
 
         shards = Shards(self._router, self._maps, self._timer.time)
-        ByKeys(shards, Kind.READ, Op.MGET, [(name,) for name in names], Then(read), knowing=True).start()
+        ByKeys(shards, Kind.READ, Op.MGET, [(name,) for name in names], Then(on_values), knowing=True).start()

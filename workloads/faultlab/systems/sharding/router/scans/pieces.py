@@ -1,4 +1,4 @@
-"""Locates the keys of a range while rules store some of them under other names (names.py). Pure."""
+"""Locates the keys of a range while rules store some of them under other names (stored_names.py)."""
 
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -12,57 +12,72 @@ from faultlab.systems.sharding.router.rule_book import RuleBook
 
 
 def pieces(space: Space, book: RuleBook, start: bytes, end: bytes | None) -> list[Interval]:
-    """The stored names of all keys from `start` up to `end`, in pieces; each in the order of its keys."""
+    """Returns the intervals of stored names that contain all keys from `start` up to `end`.
+
+    Within each interval, the names are in the order of the client's keys.
+    """
     if not book.scattered or space.kind != "keys":
         return [Interval(start, end)]
-    leads = {lead(space, part, rule.parts) for rule in book.scattered for part in range(rule.parts)}
-    hidden = union(Interval(each, behind_all(each)) for each in leads)
-    plain = difference((Interval(start, end),), hidden)
-    return [*plain, *(piece for rule in book.scattered for piece in _scattered(space, rule, start, end))]
+    prefixes: set[bytes] = set()
+    for rule in book.scattered:
+        prefixes.update(lead(space, index, rule.parts) for index in range(rule.parts))
+    # Prefixed names that happen to sort into the range are read through their rule's intervals instead.
+    hidden = union(Interval(prefix, behind_all(prefix)) for prefix in prefixes)
+    intervals = list(difference((Interval(start, end),), hidden))
+    for rule in book.scattered:
+        intervals += _scattered(space, rule, start, end)
+    return intervals
 
 
 def _scattered(space: Space, rule: Scattered, start: bytes, end: bytes | None) -> Iterator[Interval]:
+    """Yields, for each of the rule's prefixes, the stored names of its keys from `start` up to `end`."""
     first, last = max(start, rule.first), behind_all(rule.prefix)
     if end is not None:
         last = end if last is None else min(end, last)
-    for part in range(rule.parts):
-        head = lead(space, part, rule.parts)
+    for index in range(rule.parts):
+        prefix = lead(space, index, rule.parts)
         if last is None or first < last:
-            yield Interval(head + first, behind_all(head) if last is None else head + last)
+            yield Interval(prefix + first, behind_all(prefix) if last is None else prefix + last)
 
 
 class InParts:
-    """Hot counters that were read with all their parts, to correct the shards' partial values."""
+    """Corrects range results for sub-sharded counters, given the values of all their sub-shards."""
 
     def __init__(self, space: Space, book: RuleBook) -> None:
         self._names = [(key, counters(space, rule)) for key, rule in book.counters.items()]
-        self.words = [(name,) for _, names in self._names for name in names]
-        """The keys to read, for by_keys.py."""
+        self.words: list[tuple[bytes]] = []
+        """The sub-shards to read, in the form that `MultiKeyRequest` takes."""
+        for _, names in self._names:
+            self.words += [(name,) for name in names]
 
     def count(self, values: Sequence[Any], start: bytes, end: bytes | None, *, total: bool) -> int:
-        """Computes the correction to the count or sum of the keys from `start` up to `end`, so that each
-        counter counts as one key with its whole value."""
-        inside, missing, at = Interval(start, end), 0, 0
+        """Returns what to add to the count or sum of a range, so that each counter is one key with its total.
+
+        `values` are those of `key_args`. `total` selects the sum instead of the count.
+        """
+        inside, correction, offset = Interval(start, end), 0, 0
         for key, names in self._names:
-            parts = values[at : at + len(names)]
-            at += len(names)
-            weights = [_weight(value, total=total) for value in parts]
+            sub_shard_values = values[offset : offset + len(names)]
+            offset += len(names)
+            weights = [_weight(value, total=total) for value in sub_shard_values]
             reported = sum(weight for name, weight in zip(names, weights, strict=True) if inside.holds(name))
-            whole = sum(weights) if total else int(any(weights))
-            missing += (whole if inside.holds(key) else 0) - reported
-        return missing
+            true_weight = sum(weights) if total else int(any(weights))
+            correction += (true_weight if inside.holds(key) else 0) - reported
+        return correction
 
     def rows(self, values: Sequence[Any]) -> dict[bytes, bytes | None]:
-        """The whole of each counter; None where there is nothing of it."""
-        whole: dict[bytes, bytes | None] = {}
-        at = 0
+        """Returns each counter's total from the values of `key_args`; None for a counter that does
+        not exist."""
+        totals: dict[bytes, bytes | None] = {}
+        offset = 0
         for key, names in self._names:
-            whole[key] = add_up(list(values[at : at + len(names)]))
-            at += len(names)
-        return whole
+            totals[key] = add_up(list(values[offset : offset + len(names)]))
+            offset += len(names)
+        return totals
 
 
 def _weight(value: Any, *, total: bool) -> int:
+    """Returns what a stored value contributes to a count, or with `total` to a sum."""
     if value is None:
         return 0
     try:

@@ -1,6 +1,8 @@
 """The RANGE, COUNT and SUM commands over a key range that may span shards."""
 
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
+from itertools import chain
 from typing import Any, Final, TypeAlias
 
 from faultlab.runtime.resp.encoder import Result, error_line
@@ -25,7 +27,7 @@ NOT_CONFINED: Final = error_line(
 )
 
 Respond: TypeAlias = Callable[[Result, Collection[GroupId]], None]
-"""The answer, and who was asked for it."""
+"""Called with the reply, and the groups that were queried for it."""
 
 
 class RangeCommands:
@@ -36,7 +38,7 @@ class RangeCommands:
         self._shards = shards
 
     def submit(self, args: list[Any], slot: Slot) -> None:
-        """A request as commands.py encodes it."""
+        """Executes a decoded RANGE, COUNT or SUM, in the form that commands.py encodes."""
         name, start, end, limit, values, stats, prefixes = args
         current = self._shards.maps.current
 
@@ -58,77 +60,85 @@ class RangeCommands:
             self._count(current.space, start, end, name == b"SUM", respond)
 
     def _count(self, space: Space, start: bytes, end: bytes | None, total: bool, respond: Respond) -> None:
-        asked: set[GroupId] = set()
+        """Counts the keys in the range, or with `total` sums their values."""
+        queried: set[GroupId] = set()
 
-        def counted(answers: Sequence[Any]) -> None:
-            for answer in answers:
-                asked.update(answer)
-            each: list[Any] = [part for answer in answers for part in answer.values()]
-            number = sum(part[1] for part in each) if total else sum(each)
+        def on_counted(answers: Sequence[Any]) -> None:
+            shard_results: list[Any] = []
+            for replies in answers:
+                queried.update(replies)
+                shard_results += replies.values()
+            # For a sum, each shard replies with [number of integer values, their sum].
+            number = sum(shard_sum for _, shard_sum in shard_results) if total else sum(shard_results)
 
-            def adjusted(parts: InParts, values: Sequence[Any]) -> None:
+            def add_corrections(parts: InParts, values: Sequence[Any]) -> None:
                 result = number + parts.count(values, start, end, total=total)
-                respond(result if abs(result) < 2**63 else TOO_LARGE, asked)
+                respond(result if abs(result) < 2**63 else TOO_LARGE, queried)
 
-            self._with_counters(space, adjusted, respond)
+            self._with_counters(space, add_corrections, respond)
 
-        def ask(piece: Interval, then: Callable[[Answers | str], None]) -> None:
-            # With range partitioning keys are their own places.
+        def query(piece: Interval, then: Callable[[Answers | str], None]) -> None:
+            # With range partitioning a key is its own token, so only the overlapping shards are queried.
             region = piece if space.kind == "keys" else EVERYTHING[0]
             self._survey(region, steps.count(piece.start, piece.end, total), then)
 
-        _all_of(pieces(space, self._shards.router.book, start, end), ask, counted, respond)
+        _all_of(pieces(space, self._shards.router.book, start, end), query, on_counted, respond)
 
     def _range(
         self, space: Space, start: bytes, end: bytes | None, limit: int, values: bool, respond: Respond
     ) -> None:
-        def ask(piece: Interval, then: Callable[[Found | str], None]) -> None:
+        """Reads one page of the range from all its stored intervals, and merges them in key order."""
+
+        def query(piece: Interval, then: Callable[[Found | str], None]) -> None:
             RangeRead(self._survey, self._shards.maps, piece, limit, values, then).go_on()
 
-        wanted = pieces(space, self._shards.router.book, start, end)
+        intervals = pieces(space, self._shards.router.book, start, end)
 
-        def found(parts: Sequence[Found]) -> None:
-            asked = {group for part in parts for group in part.asked}
-            columns = [
-                (_renamed(part.rows) if is_made(piece.start) else part.rows, part.next is not None)
-                for piece, part in zip(wanted, parts, strict=True)
-            ]
+        def on_results(results: Sequence[Found]) -> None:
+            queried: set[GroupId] = set()
+            columns: list[tuple[list[list[Any]], bool]] = []
+            for interval, result in zip(intervals, results, strict=True):
+                queried.update(result.asked)
+                client_rows = _renamed(result.rows) if is_made(interval.start) else result.rows
+                columns.append((client_rows, result.next is not None))
             page = page_of(columns, limit)
 
-            def adjusted(in_parts: InParts, response: Sequence[Any]) -> None:
+            def add_counters(in_parts: InParts, response: Sequence[Any]) -> None:
                 rows = {row[0]: row for row in page.rows if not is_made(row[0])}
                 inside = Interval(start, end if page.next is None else page.next)
-                for key, whole in in_parts.rows(response).items():
+                for key, total in in_parts.rows(response).items():
                     if inside.holds(key):
                         rows.pop(key, None)
-                        if whole is not None:
-                            rows[key] = [key, whole] if values else [key]
+                        if total is not None:
+                            rows[key] = [key, total] if values else [key]
                 keys, next_key = sorted(rows), page.next
                 if len(keys) > limit:
                     next_key = keys[limit]
                 cursor = END if next_key is None else cursor_at(next_key)
-                respond([cursor, [part for key in keys[:limit] for part in rows[key]]], asked)
+                fields = list(chain.from_iterable(rows[key] for key in keys[:limit]))
+                respond([cursor, fields], queried)
 
-            self._with_counters(space, adjusted, respond)
+            self._with_counters(space, add_counters, respond)
 
-        _all_of(wanted, ask, found, respond)
+        _all_of(intervals, query, on_results, respond)
 
     def _with_counters(
         self, space: Space, then: Callable[[InParts, Sequence[Any]], None], respond: Respond
     ) -> None:
-        """Reads the counters that are kept in parts, if there are any."""
-        parts = InParts(space, self._shards.router.book)
-        if not parts.words:
-            then(parts, ())
+        """Reads the sub-shards of all sub-sharded counters, if any, and passes their values
+        to `on_values`."""
+        corrections = InParts(space, self._shards.router.book)
+        if not corrections.words:
+            then(corrections, ())
             return
 
-        def read(result: Any) -> None:
+        def on_reply(result: Any) -> None:
             if is_error(result):
                 respond(result, ())
             else:
-                then(parts, result)
+                then(corrections, result)
 
-        ByKeys(self._shards, Kind.READ, Op.MGET, parts.words, Then(read), knowing=True).start()
+        ByKeys(self._shards, Kind.READ, Op.MGET, corrections.words, Then(on_reply), knowing=True).start()
 
 
 def _renamed(rows: list[list[Any]]) -> list[list[Any]]:
@@ -141,25 +151,28 @@ def _all_of(
     then: Callable[[Sequence[Any]], None],
     respond: Respond,
 ) -> None:
-    """Asks for all pieces at once; `then` gets the answers in their order, `respond` the first error."""
-    answers: dict[int, Any] = {}
+    """Queries all intervals concurrently, and passes the results to `on_results` in the same order.
 
-    def answered(at: int, answer: Any) -> None:
-        answers[at] = answer
-        if len(answers) < len(wanted):
+    If any query fails, `respond` gets the first error instead.
+    """
+    results: dict[int, Any] = {}
+
+    def on_result(at: int, answer: Any) -> None:
+        results[at] = answer
+        if len(results) < len(wanted):
             return
-        error = next((each for each in answers.values() if isinstance(each, str)), None)
+        error = next((outcome for outcome in results.values() if isinstance(outcome, str)), None)
         if error is None:
-            then([answers[at] for at in range(len(wanted))])
+            then([results[position] for position in range(len(wanted))])
         else:
             respond(error, ())
 
-    for at, piece in enumerate(wanted):
-        ask(piece, lambda answer, at=at: answered(at, answer))  # type: ignore[misc]
+    for position, piece in enumerate(wanted):
+        ask(piece, partial(on_result, position))
 
 
 def _within_one(start: bytes, end: bytes | None, prefixes: list[bytes]) -> bool:
-    """Whether all keys of a range begin with one of the prefixes."""
+    """Returns whether all keys of a range begin with one of the prefixes."""
     return any(start.startswith(prefix) and _ends_by(end, behind_all(prefix)) for prefix in prefixes)
 
 

@@ -1,4 +1,5 @@
-"""Reads one piece of a RANGE: shard by shard if keys are ordered, otherwise from all shards in parallel."""
+"""Reads one interval of a RANGE: shard by shard if keys are ordered, otherwise from all shards
+in parallel."""
 
 from collections.abc import Callable
 from typing import Any, NamedTuple, TypeAlias
@@ -11,7 +12,7 @@ from faultlab.systems.sharding.router.scans.shard_scan import Answers
 from faultlab.systems.sharding.store import steps
 
 Ask: TypeAlias = Callable[[Interval, bytes, Callable[[Answers | str], None]], None]
-"""A region, what its shards are asked, and what is done with the answers, or an error line."""
+"""Sends a command to all shards in a region, and calls back with their replies or with an error reply."""
 
 
 class Found(NamedTuple):
@@ -19,12 +20,12 @@ class Found(NamedTuple):
 
     rows: list[list[Any]]
     next: bytes | None
-    """From where there may be more; None: this is all."""
+    """The key from which there may be more rows; None if the result is complete."""
     asked: set[GroupId]
 
 
 class RangeRead:
-    """One of them."""
+    """One read of an interval of keys, which may take several requests."""
 
     def __init__(
         self,
@@ -35,7 +36,7 @@ class RangeRead:
         values: bool,
         then: Callable[[Found | str], None],
     ) -> None:
-        """`then` is called once, with an error line where a shard did not answer."""
+        """`on_result` is called once: with the result, or with an error reply if a shard failed."""
         self._ask = ask
         self._maps = maps
         self._start, self._end = piece
@@ -45,16 +46,16 @@ class RangeRead:
         self._rows: list[list[Any]] = []
         self._asked: set[GroupId] = set()
         self._next: bytes | None = None
-        """Where the range continues after what is being asked now."""
+        """The key at which the range continues after the current request; None if it ends there."""
 
     def go_on(self) -> None:
-        """Asks the next shard, or all where each may have some."""
+        """Queries the next shard, or all shards if keys are hashed."""
         current = self._maps.current
         region, end = EVERYTHING[0], self._end
         self._next = None
         if current is not None and current.space.kind == "keys":
             owned = current.places_of(current.finder()(self._start))
-            self._next = behind(next(each for each in owned if each.holds(self._start)), end)
+            self._next = behind(next(interval for interval in owned if interval.holds(self._start)), end)
             end = end if self._next is None else self._next
             region = Interval(self._start, end)
         command = steps.read_range(self._start, end, self._limit - len(self._rows), self._values)
@@ -65,7 +66,7 @@ class RangeRead:
             self._then(answers)
             return
         self._asked |= answers.keys()
-        columns = [rows_of(answer, values=self._values) for answer in answers.values()]
+        columns = [rows_of(reply, values=self._values) for reply in answers.values()]
         page = page_of(columns, self._limit - len(self._rows))
         self._rows += page.rows
         if page.next is None and self._next is not None and len(self._rows) < self._limit:

@@ -1,8 +1,8 @@
-"""RANGE, COUNT and SUM over keys in their order.
+"""Cursors and pages for RANGE, COUNT and SUM, which treat keys in their order.
 
-With range partitioning neighbours lie together: a range is read shard by shard from its start on, and only
-the shards are asked that have some of it, and are reached before the limit is. With all other partitionings
-any shard may have any of its keys, so each of them is asked. STATS reports how many were.
+With range partitioning, neighbouring keys lie together. A range is read shard by shard from its start, so
+only the shards that overlap it are queried, and only until the limit is reached. With all other partitionings
+any shard may have any key, so every shard is queried. STATS reports how many were.
 """
 
 from collections.abc import Collection, Iterable
@@ -16,9 +16,9 @@ from faultlab.systems.sharding.placement.intervals import Interval
 from faultlab.systems.sharding.placement.shard_map import GroupId
 
 END = b"0"
-"""The cursor of a range that has been read to its end, and the one to begin with."""
+"""The cursor with which a range read begins, and which it returns when it is complete."""
 _ON = b"+"
-"""Begins the cursor of any other; the key to resume from follows."""
+"""The prefix of any other cursor. The key to resume from follows."""
 
 
 def cursor_at(key: bytes) -> bytes:
@@ -27,30 +27,32 @@ def cursor_at(key: bytes) -> bytes:
 
 
 def start_of(cursor: bytes) -> bytes | None:
-    """The key at which a cursor resumes; None for an invalid cursor."""
+    """Returns the key at which a cursor resumes; None for an invalid cursor."""
     if cursor == END:
         return b""
     return cursor[1:] if cursor[:1] == _ON else None
 
 
 class Page(NamedTuple):
-    """Keys in order, each with its value where they were asked for."""
+    """Rows in key order. A row is `[key]`, or `[key, value]` if values were requested."""
 
     rows: list[list[Any]]
     next: bytes | None
-    """From where there may be more; None: this is all."""
+    """The key from which there may be more rows; None if the range is complete."""
 
 
 def rows_of(answer: Any, *, values: bool) -> tuple[list[list[Any]], bool]:
-    """The rows of what a shard has answered, and whether it may have more."""
+    """Returns the rows in a shard's reply, and whether the shard may have more."""
     more, flat = answer
     step = 2 if values else 1
-    return [flat[at : at + step] for at in range(0, len(flat), step)], bool(more)
+    return [flat[offset : offset + step] for offset in range(0, len(flat), step)], bool(more)
 
 
 def page_of(columns: Iterable[tuple[list[list[Any]], bool]], limit: int) -> Page:
-    """Rows from several places, each in order, as one page. It ends where the first of them does that may
-    have more."""
+    """Merges sorted sources of rows, each given as (rows, may have more), into one page.
+
+    The page ends no later than any source that may have more, because the rows after that are incomplete.
+    """
     columns = list(columns)
     horizon = min((rows[-1][0] for rows, more in columns if more), default=None)
     page: list[list[Any]] = []
@@ -61,18 +63,18 @@ def page_of(columns: Iterable[tuple[list[list[Any]], bool]], limit: int) -> Page
         if len(page) == limit or size > MAX_REPLY_BYTES:
             return Page(page, page[-1][0] + b"\0")
         page.append(row)
-        size += sum(len(part) for part in row if isinstance(part, bytes))
+        size += sum(len(field) for field in row if isinstance(field, bytes))
     return Page(page, None if horizon is None else horizon + b"\0")
 
 
 def behind(interval: Interval, end: bytes | None) -> bytes | None:
-    """Returns where a range up to `end` continues after a shard's part; None if it is complete."""
+    """Returns the key at which a range up to `end` continues after `interval`; None if it ends within it."""
     if interval.end is None or (end is not None and interval.end >= end):
         return None
     return interval.end
 
 
 def with_stats(maps: Maps, result: Result, asked: Collection[GroupId]) -> Result:
-    """The answer, and how many shards it took."""
+    """Returns the result together with the numbers of queried and existing shards."""
     current = maps.current
     return [result, {"asked": len(asked), "shards": 0 if current is None else len(current.shards)}]

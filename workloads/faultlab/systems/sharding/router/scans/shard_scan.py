@@ -1,9 +1,9 @@
-"""Reads each place of a region once, whichever shard has it, also while places pass from one to another.
+"""Reads each token of a region exactly once, even while ranges move between shards.
 
-Each shard of the map is asked for just the places that it has by the map (covering.py). Where one has others
-the map is old, or they are passing on at this moment: then a newer map is waited for, and shards whose places
-it says otherwise are asked again. What comes out is as if each place had been read once, at some time between
-the request and its answer: a key that was there all the while is in it, once.
+Each shard is asked for exactly the ranges that the map gives it (covering.py). If a shard owns different
+ranges, the map is out of date or a move is finishing. The scan then waits for a newer map, and queries the
+shards whose ranges differ again. The result is as if each token had been read once, at some time between the
+request and its reply. A key that existed throughout appears exactly once.
 """
 
 from collections.abc import Callable, Mapping
@@ -28,7 +28,7 @@ Answers: TypeAlias = Mapping[GroupId, Result]
 
 
 class OwnedRanges:
-    """Which group has which places, by the latest map: kept, as a ring has a thousand of them."""
+    """The ranges that each group owns in the latest map. Cached, because a ring has a thousand of them."""
 
     def __init__(self, maps: Maps) -> None:
         self._maps = maps
@@ -36,23 +36,23 @@ class OwnedRanges:
         self._by_group: dict[GroupId, Intervals] = {}
 
     def within(self, region: Interval) -> dict[GroupId, Intervals]:
-        """The groups that have some of the region, and what of it."""
+        """Returns the groups that own some of the region, each with its ranges within the region."""
         current = self._maps.current
         if current is not None and current is not self._seen:
             self._by_group = {
-                where.group: places
-                for shard, where in current.shards.items()
-                if (places := current.places_of(shard))
+                placement.group: ranges
+                for shard, placement in current.shards.items()
+                if (ranges := current.places_of(shard))
             }
             self._seen = current
         if region == EVERYTHING[0]:
             return self._by_group
-        parts = ((group, intersection(places, (region,))) for group, places in self._by_group.items())
-        return {group: places for group, places in parts if places}
+        overlaps = ((group, intersection(ranges, (region,))) for group, ranges in self._by_group.items())
+        return {group: ranges for group, ranges in overlaps if ranges}
 
 
 class _Part:
-    """The place of one group's answer."""
+    """The slot that receives one group's reply."""
 
     __slots__ = ("_group", "_places", "_survey")
 
@@ -68,7 +68,7 @@ class _Part:
 
 
 class ShardScan:
-    """One of them."""
+    """One read that is sent to all shards in a region."""
 
     def __init__(
         self,
@@ -81,8 +81,11 @@ class ShardScan:
         then: Callable[[Answers | str], None],
         only: Callable[[GroupId], bool] | None = None,
     ) -> None:
-        """`then` is called once: with what each group has answered to `command`, or with an error line.
-        `only` selects the groups to ask."""
+        """Prepares the scan, which `advance` starts.
+
+        `on_result` is called once: with each group's reply to `command`, or with an error reply.
+        `group_filter` selects the groups to query.
+        """
         self._only = only
         self._router = router
         self._maps = maps
@@ -97,23 +100,24 @@ class ShardScan:
         self._waiting = 0
 
     def go_on(self) -> None:
-        """Asks the shards that have not answered yet, by the latest map."""
+        """Queries the groups of the latest map that have not replied yet, or delivers the result if
+        all have."""
         if not self._owned_ranges.within(self._region):
             self._rest(why_unavailable(self._maps, None))
             return
-        wanted = self._wanted()
-        missing = [part for part in wanted.items() if part not in self._answers]
+        targets = self._wanted()
+        missing = [target for target in targets.items() if target not in self._answers]
         if not missing:
-            self._then({part[0]: self._answers[part] for part in wanted.items()})
+            self._then({group: self._answers[group, owned] for group, owned in targets.items()})
             return
         self._waiting = len(missing)
-        for group, places in missing:
-            command = cover(self._region, places, self._command)
-            part = _Part(self, group, places)
-            self._router.send_part(group, Kind.READ, command, part, self._deadline_s)
+        for group, ranges in missing:
+            command = cover(self._region, ranges, self._command)
+            slot = _Part(self, group, ranges)
+            self._router.send_part(group, Kind.READ, command, slot, self._deadline_s)
 
     def answered(self, group: GroupId, places: Intervals, result: Result) -> None:
-        """A group has answered, or will not."""
+        """Records a group's reply or error. After the last one, finishes the scan or schedules a retry."""
         if not isinstance(result, str) or not result.startswith("-"):
             self._answers[group, places] = result
         elif not result.startswith(ELSEWHERE):
@@ -121,19 +125,21 @@ class ShardScan:
         self._waiting -= 1
         if self._waiting:
             return
-        wanted = self._wanted()
+        targets = self._wanted()
         if self._failures:
-            self._then(read_failed(self._failures, len(wanted)))
-        elif all(part in self._answers for part in wanted.items()):
+            self._then(read_failed(self._failures, len(targets)))
+        elif all(target in self._answers for target in targets.items()):
             self.go_on()
         else:
             self._rest("some keys are moving to another shard")
 
     def _wanted(self) -> dict[GroupId, Intervals]:
+        """Returns the groups to query according to the latest map, each with its ranges."""
         groups = self._owned_ranges.within(self._region)
-        return {group: places for group, places in groups.items() if self._only is None or self._only(group)}
+        return {group: ranges for group, ranges in groups.items() if self._only is None or self._only(group)}
 
     def _rest(self, why: str) -> None:
+        """Retries after a pause in which a newer map may arrive, or fails with `reason` at the deadline."""
         self._maps.want_newer()
         if self._timer.time() + _REST_S >= self._deadline_s:
             self._then(error_line(f"TRYAGAIN {why}; no partial result was returned, try again"))
