@@ -131,7 +131,7 @@ class Resolver:
         return self._with_java(self._conclude(search), progress)
 
     def pull(self, name: str, progress: Progress = no_progress, *, build: bool = True) -> Resolution:
-        """Like `resolve`, but retries a version that was unavailable, and may spend minutes building it.
+        """Resolves like `resolve`, but retries an unavailable version, and may spend minutes building it.
 
         Without `build`, it takes the nearest version instead.
         """

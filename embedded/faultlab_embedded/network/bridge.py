@@ -85,7 +85,7 @@ class Bridge:
     """The pod network in the current network namespace. Call `start` once, in that namespace."""
 
     def __init__(self, ip_families: Sequence[str], ipv4_subnet: str) -> None:
-        """`ip_families` are named as in Kubernetes: `IPv4`, `IPv6`."""
+        """Prepares the address pools. `ip_families` are named as in Kubernetes: `IPv4`, `IPv6`."""
         families_by_name = {"IPv4": Family(ipv4_subnet), "IPv6": _IPV6}
         self._families = [families_by_name[name] for name in ip_families]
         self._pools = [AddressPool(family.subnet, _FIRST_POD, _POOL_SIZE) for family in self._families]

@@ -196,7 +196,7 @@ class Kubelet:
         worker = self._workers.get(record.uid)
         runner = worker.runner(container) if worker else None
         if runner:
-            # A run has its file before the status counts it, and clients go by the status.
+            # A run's log file exists before the status counts the run, and clients rely on the status.
             runs = [run for run in runs if run <= runner.state.restarts]
         if len(runs) < (2 if previous else 1):
             subject = (

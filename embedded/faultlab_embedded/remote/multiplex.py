@@ -31,7 +31,7 @@ class Multiplexer:
             try:
                 for frame in self._codec.feed(chunk):
                     if isinstance(frame, spdy.Ping):
-                        if frame.number % 2:  # else it answers one of ours
+                        if frame.number % 2:  # an even id is the reply to one of our pings
                             await self._duplex.send(spdy.ping(frame.number))
                     elif isinstance(frame, spdy.GoAway):
                         return

@@ -51,6 +51,7 @@ class Optional:
 
     def __init__(self, held: Any) -> None:
         self.held = held
+        """The wrapped value; None for an empty optional."""
 
 
 @lru_cache(maxsize=512)

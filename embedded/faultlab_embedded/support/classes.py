@@ -36,7 +36,7 @@ def unless(*honoured: Any) -> Callable[[Use], bool]:
 
 
 def always(_: Use) -> bool:
-    """A `when` predicate for a field that requests something even if it is empty or zero."""
+    """Returns True. The `when` of a field that requests something even if it is empty or zero."""
     return True
 
 

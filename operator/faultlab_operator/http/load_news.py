@@ -149,7 +149,10 @@ def concerning(system: str, change: Change) -> Change | None:
 
 
 def _is_near(system: str, fault: Fault) -> bool:
-    """Whether the fault may affect the system. A fault without a system may hit any pod of its namespace."""
+    """Returns whether the fault may affect the system.
+
+    A fault without a system may hit any pod of its namespace.
+    """
     if fault.system is not None:
         return fault.system == system
     return fault.id.split("/")[1] == system.split("/")[1]

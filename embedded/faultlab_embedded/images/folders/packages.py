@@ -133,7 +133,7 @@ def _why_passed_over(output: str, *, is_index: bool) -> str:
     status = re.match(r"\d{3}\b", skipped[1] or "")
     if not status:
         return "is not a URL that pip trusts" if skipped[2] else "cannot be reached"
-    # That is how an index says that it lacks a package; one on S3 says 403.
+    # An index that lacks the package responds with 404, or with 403 if it is on S3.
     if is_index and status[0] in ("403", "404"):
         return ""
     return f"answers with status {status[0]}"

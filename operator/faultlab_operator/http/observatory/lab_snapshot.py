@@ -134,7 +134,7 @@ class LabSnapshots:
         version = obj["metadata"].get("generation")
         roles = self._remembered(("places", key), version, places_of, obj)
         drawing = self._remembered(("drawing", key), version, drawing_of, obj)
-        # Its status may list the serving members.
+        # These depend on the resourceVersion, because the system's status may list the serving members.
         latest = obj["metadata"].get("resourceVersion")
         has_keys = self._remembered(("keys", key), latest, speaks_of, obj) is not None
         workloads = self._remembered(("workloads", key), latest, workloads_of, obj)
@@ -224,7 +224,7 @@ class LabSnapshots:
         return None if self._masked_scenarios is None else self._masked_scenarios.get(uid)
 
     def _remembered(self, what: Hashable, version: object, make: Callable[..., Made], *given: Any) -> Made:
-        """Returns `make(*args)`, cached under `cache_key` until `version` changes. None is never cached."""
+        """Returns `make(*args)`, cached under `cache_key` until `version` changes or is None."""
         self._used.add(what)
         entry = self._made.get(what)
         if entry is None or entry[0] != version or version is None:
@@ -254,7 +254,8 @@ def _fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario | Non
     description = status.condition("Selected").message if status.is_true("Selected") else ""
     system_ref = fault.spec.selector.system if fault.spec.selector else None
     onsets = tuple(Onset(onset.name, unix_ms(onset.began_at) or 0) for onset in status.onsets)
-    # Such a fault begins when it reaches its first member; an earlier time would be drawn as a second band.
+    # A triggered fault begins when it reaches its first member. An earlier time would be drawn as a second
+    # band.
     armed = fault.spec.triggered and phase == "standing" and not onsets
     return Fault(
         at_ms=0,
@@ -280,7 +281,7 @@ def _fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario | Non
 
 
 def _parse_scenario(obj: Object) -> Scenario | None:
-    """Returns None for an invalid Scenario, which the reconciler logs."""
+    """Parses a Scenario. Returns None for an invalid one, which the reconciler logs."""
     try:
         return Scenario.parse(obj)
     except ValidationError:

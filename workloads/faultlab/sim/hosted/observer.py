@@ -47,7 +47,7 @@ class Observer:
     """Sees everything and changes nothing. A system overrides the hooks that it needs."""
 
     def __init__(self, violated: Violated, reached: Reached, members: dict[str, str]) -> None:
-        """`members` maps names to roles."""
+        """Stores the callbacks. `members` maps the members' names to their roles."""
         self.violated, self.reached, self.members = violated, reached, members
 
     def configured(self, settings: Any, rules: Mapping[str, str]) -> None:
