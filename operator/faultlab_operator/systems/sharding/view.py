@@ -1,4 +1,4 @@
-"""A store's load distribution, for the lab's page. Pure."""
+"""A store's load distribution, for the web UI. Pure."""
 
 from collections import Counter
 from collections.abc import Mapping
