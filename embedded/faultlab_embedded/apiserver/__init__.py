@@ -9,5 +9,5 @@ Deliberate differences from Kubernetes:
 - A pod is bound by patching spec.nodeName. pods/proxy and services/proxy do not upgrade connections.
 - CEL rules run without a cost limit. Schemas are checked for being structural only as far as this server
   relies on it.
-- Events are limited by number, instead of expiring after an hour.
+- Events are limited by number, besides expiring after an hour.
 """

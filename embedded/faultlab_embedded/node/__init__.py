@@ -6,12 +6,12 @@ system read-only, its volumes, private /tmp, /run, /proc and /sys; its program i
 `hostNetwork` and `hostPID` live in the world's own namespaces, where the bridge and all containers'
 processes are visible.
 
-Supported: init containers, the three restart policies with back-off, probes (httpGet, tcpSocket, exec),
-preStop exec hooks, volumes (emptyDir, configMap, secret, downwardAPI, projected, hostPath,
+Supported: init containers and sidecars, the three restart policies with back-off, probes (httpGet, tcpSocket,
+exec), postStart and preStop hooks, volumes (emptyDir, configMap, secret, downwardAPI, projected, hostPath,
 persistentVolumeClaim), service account tokens, static pods, logs, exec, attach, runAsUser and runAsGroup.
 
 Accepted but not applied: fsGroup, capabilities and seccomp profiles, resource limits (no cgroups), affinity
-and taints (one node), sizes of volumes. Unsupported: sidecar init containers, postStart hooks,
+and taints (one node), sizes of volumes. `support.pods` lists the unsupported fields, such as
 shareProcessNamespace.
 
 Kept free of imports: the container shim starts an interpreter for each container and passes through here.
