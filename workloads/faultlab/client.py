@@ -70,18 +70,20 @@ class BaseClient(ABC):
 class SetClient(BaseClient):
     """The client for `workload: set`, which adds unique values and checks that none is lost.
 
-    import redis
-    from faultlab.client import SetClient
+    Example:
 
-    class Client(SetClient):
-        def open(self, member, members):
-            self.db = redis.Redis.from_url(f"redis://{member}")
+        import redis
+        from faultlab.client import SetClient
 
-        def add(self, value):
-            self.db.sadd("values", value)
+        class Client(SetClient):
+            def open(self, member, members):
+                self.db = redis.Redis.from_url(f"redis://{member}")
 
-        def read(self):
-            return [int(value) for value in self.db.smembers("values")]
+            def add(self, value):
+                self.db.sadd("values", value)
+
+            def read(self):
+                return [int(value) for value in self.db.smembers("values")]
     """
 
     @abstractmethod
@@ -96,19 +98,21 @@ class SetClient(BaseClient):
 class RegisterClient(BaseClient):
     """The client for `workload: register`, which reads and writes single keys.
 
-    import redis
-    from faultlab.client import RegisterClient
+    Example:
 
-    class Client(RegisterClient):
-        def open(self, member, members):
-            self.db = redis.Redis.from_url(f"redis://{member}")
+        import redis
+        from faultlab.client import RegisterClient
 
-        def get(self, key):
-            value = self.db.get(key)
-            return None if value is None else int(value)
+        class Client(RegisterClient):
+            def open(self, member, members):
+                self.db = redis.Redis.from_url(f"redis://{member}")
 
-        def put(self, key, value):
-            self.db.set(key, value)
+            def get(self, key):
+                value = self.db.get(key)
+                return None if value is None else int(value)
+
+            def put(self, key, value):
+                self.db.set(key, value)
     """
 
     @abstractmethod
@@ -127,19 +131,21 @@ class RegisterClient(BaseClient):
 class QueueClient(BaseClient):
     """The client for `workload: queue`, which publishes messages and consumes them.
 
-    import redis
-    from faultlab.client import QueueClient
+    Example:
 
-    class Client(QueueClient):
-        def open(self, member, members):
-            self.db = redis.Redis.from_url(f"redis://{member}")
+        import redis
+        from faultlab.client import QueueClient
 
-        def enqueue(self, value):
-            self.db.rpush("jobs", value)
+        class Client(QueueClient):
+            def open(self, member, members):
+                self.db = redis.Redis.from_url(f"redis://{member}")
 
-        def dequeue(self):
-            value = self.db.lpop("jobs")
-            return None if value is None else int(value)
+            def enqueue(self, value):
+                self.db.rpush("jobs", value)
+
+            def dequeue(self):
+                value = self.db.lpop("jobs")
+                return None if value is None else int(value)
     """
 
     @abstractmethod
@@ -154,19 +160,21 @@ class QueueClient(BaseClient):
 class LogClient(BaseClient):
     """The client for `workload: log`, which appends to logs with offsets, as in Kafka, and reads them back.
 
-    import redis
-    from faultlab.client import LogClient
+    Example:
 
-    class Client(LogClient):
-        def open(self, member, members):
-            self.db = redis.Redis.from_url(f"redis://{member}")
+        import redis
+        from faultlab.client import LogClient
 
-        def send(self, key, value):
-            return self.db.rpush(key, value) - 1
+        class Client(LogClient):
+            def open(self, member, members):
+                self.db = redis.Redis.from_url(f"redis://{member}")
 
-        def poll(self, key, offset):
-            values = self.db.lrange(key, offset, offset + 99)
-            return list(enumerate(map(int, values), start=offset))
+            def send(self, key, value):
+                return self.db.rpush(key, value) - 1
+
+            def poll(self, key, offset):
+                values = self.db.lrange(key, offset, offset + 99)
+                return list(enumerate(map(int, values), start=offset))
     """
 
     @abstractmethod
@@ -181,24 +189,26 @@ class LogClient(BaseClient):
 class ListAppendClient(BaseClient):
     """The client for `workload: list-append`, whose transactions append to lists and read them.
 
-    import redis
-    from faultlab.client import ListAppendClient
+    Example:
 
-    class Client(ListAppendClient):
-        def open(self, member, members):
-            self.db = redis.Redis.from_url(f"redis://{member}")
+        import redis
+        from faultlab.client import ListAppendClient
 
-        def txn(self, steps):
-            transaction = self.db.pipeline()
-            for f, key, value in steps:
-                if f == "append":
-                    transaction.rpush(key, value)
-                else:
-                    transaction.lrange(key, 0, -1)
-            return [
-                [f, key, value if f == "append" else list(map(int, reply))]
-                for (f, key, value), reply in zip(steps, transaction.execute())
-            ]
+        class Client(ListAppendClient):
+            def open(self, member, members):
+                self.db = redis.Redis.from_url(f"redis://{member}")
+
+            def txn(self, steps):
+                transaction = self.db.pipeline()
+                for f, key, value in steps:
+                    if f == "append":
+                        transaction.rpush(key, value)
+                    else:
+                        transaction.lrange(key, 0, -1)
+                return [
+                    [f, key, value if f == "append" else list(map(int, reply))]
+                    for (f, key, value), reply in zip(steps, transaction.execute())
+                ]
     """
 
     @abstractmethod

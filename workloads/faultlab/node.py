@@ -43,8 +43,11 @@ class Program(NamedTuple):
 
 
 def main(argv: Sequence[str] | None = None) -> None:
-    """The console script. Exits 0 after SIGTERM or SIGINT, 2 for bad configuration, 65 (EXIT_DATA) when its
-    data is lost or damaged, 1 if it cannot run for another reason."""
+    """Runs one member, as the console script `faultlab-node`.
+
+    It exits with 0 after SIGTERM or SIGINT, 2 for a bad configuration, 65 (EXIT_DATA) if its data is lost or
+    damaged, and 1 if it cannot run for another reason.
+    """
     arguments = _parser().parse_args(argv)
     # As PID 1 of its container, a process without a handler would ignore SIGTERM while it is still loading.
     # Ctrl-C during loading, or during the search for a leader, is no error either.

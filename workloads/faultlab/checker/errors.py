@@ -4,12 +4,14 @@
 class CheckerError(ValueError):
     """The base class of the checker's errors.
 
-    from faultlab.checker import CheckerError, check
+    Example:
 
-    try:
-        check([], "no-such-model")
-    except CheckerError as error:
-        print(error)
+        from faultlab.checker import CheckerError, check
+
+        try:
+            check([], "no-such-model")
+        except CheckerError as error:
+            print(error)
     """
 
 

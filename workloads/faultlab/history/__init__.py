@@ -1,12 +1,14 @@
 """Histories: clients' requests and responses in Jepsen's format, one JSON object per line.
 
-from pathlib import Path
-from faultlab.history import Event, pair_events, read_events, write_events
+Example:
 
-path = Path("history.ndjson")
-write_events(path, [Event(0, "invoke", "write", "x", 1, 100), Event(0, "ok", "write", "x", 1, 250)])
-for operation in pair_events(read_events(path)):
-    print(operation.describe(), operation.outcome)
+    from pathlib import Path
+    from faultlab.history import Event, pair_events, read_events, write_events
+
+    path = Path("history.ndjson")
+    write_events(path, [Event(0, "invoke", "write", "x", 1, 100), Event(0, "ok", "write", "x", 1, 250)])
+    for operation in pair_events(read_events(path)):
+        print(operation.describe(), operation.outcome)
 """
 
 from faultlab.history.events import Event, EventType, HistoryError, encode_event, write_events

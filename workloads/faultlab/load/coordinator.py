@@ -105,7 +105,7 @@ class Coordinator(Generic[WorkerT]):
         self._addresses = addresses.first_addresses(config.members)
 
     def attach(self, environment: Environment) -> None:
-        """Called once Locust has its runner: joins this process to it."""
+        """Connects this process to Locust's runner, and starts its worker and background tasks."""
         self.environment = environment
         runner = environment.runner
         if self._user_log is not None and self._config.locustfile is not None and SCHEDSTAT.exists():

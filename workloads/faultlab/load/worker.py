@@ -90,19 +90,19 @@ class BaseWorker(ABC):
         self._schedule.steer(rate, self._clock())
 
     def longest_wait_ms(self) -> float:
-        """See `LoadStatus.longest_wait_ms`. Operations on a store time out by themselves."""
+        """Returns how long the oldest open request has waited; 0 for a store, whose operations time out."""
         return 0.0
 
     def oldest_request_ms(self) -> float:
-        """See `LoadStatus.oldest_request_ms`."""
+        """Like `longest_wait_ms`, but includes requests that are within their endpoint's longer timeout."""
         return 0.0
 
     def saw_long_fork(self) -> bool:
-        """See `Stop.long_fork`."""
+        """Returns whether this process has had two reads of which each shows an append the other lacks."""
         return False
 
     def leaders(self) -> dict[str, str | None] | None:
-        """See `LoadStatus.leaders`."""
+        """Returns the leader that the user's client names at each member; None if it names none."""
         return None
 
     def window(self) -> LoadWindow:

@@ -20,10 +20,12 @@ class LockError(Exception):
 class Busy(LockError):
     """Another client held the lock for the whole wait. The outcome is certain: there is nothing to release.
 
-    try:
-        hold = client.acquire("nightly-report", lease_s=10, wait_s=0)
-    except Busy:
-        print("another client is writing the report")
+    Example:
+
+        try:
+            hold = client.acquire("nightly-report", lease_s=10, wait_s=0)
+        except Busy:
+            print("another client is writing the report")
     """
 
 
@@ -39,13 +41,15 @@ class Unsure(LockError):
 class Hold(NamedTuple):
     """An acquired lock, as `Locker.acquire` returns it. Pass it to `extend` and `release`.
 
-    import time
-    from faultlab.locks import locker
+    Example:
 
-    with locker("etcd://127.0.0.1:2379", lease_s=10) as client:
-        hold = client.acquire("nightly-report", lease_s=10, wait_s=5)
-        print(f"token {hold.token}, valid for {hold.valid_until - time.monotonic():.1f} s")
-        client.release(hold)
+        import time
+        from faultlab.locks import locker
+
+        with locker("etcd://127.0.0.1:2379", lease_s=10) as client:
+            hold = client.acquire("nightly-report", lease_s=10, wait_s=5)
+            print(f"token {hold.token}, valid for {hold.valid_until - time.monotonic():.1f} s")
+            client.release(hold)
     """
 
     name: str

@@ -61,8 +61,10 @@ class Place(NamedTuple):
 class EtcdLock(Locker):
     """A `Locker` on an etcd cluster.
 
-    with EtcdLock([("127.0.0.1", 2379)], timeout_s=1.0) as client:
-        client.release(client.acquire("nightly-report", lease_s=10, wait_s=5))
+    Example:
+
+        with EtcdLock([("127.0.0.1", 2379)], timeout_s=1.0) as client:
+            client.release(client.acquire("nightly-report", lease_s=10, wait_s=5))
     """
 
     def __init__(

@@ -42,8 +42,10 @@ _Command = tuple[str | int, ...]
 class RaftLock(Locker):
     """A `Locker` on a RaftCluster, through any of its members.
 
-    with RaftLock([("127.0.0.1", 7000)], timeout_s=1.0) as client:
-        client.release(client.acquire("nightly-report", lease_s=10, wait_s=5))
+    Example:
+
+        with RaftLock([("127.0.0.1", 7000)], timeout_s=1.0) as client:
+            client.release(client.acquire("nightly-report", lease_s=10, wait_s=5))
     """
 
     def __init__(

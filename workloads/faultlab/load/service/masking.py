@@ -206,7 +206,7 @@ def _mask_table(text: str) -> str:
 
 
 def _mask_page(page: str) -> str:
-    """Only the page's data is searched: its script has words such as `password:` too."""
+    """Masks the data in Locust's HTML page, but not its script, which has words such as `password:` too."""
     before, found, rest = page.partition(_PAGE_DATA + "{")
     if not found:
         return page
