@@ -24,7 +24,7 @@ from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import parse_value
 
 MAX_FAILURES = 3
-"""Failing seeds that are shrunk and written; of further ones only the number is reported."""
+"""How many failing seeds are shrunk and written. Further ones are only listed."""
 
 PROGRESS_INTERVAL_S = 30.0
 """The interval between progress lines where no bar can be drawn, as in a file or a CI's log."""
@@ -40,9 +40,9 @@ class Campaign(msgspec.Struct, frozen=True, kw_only=True):
     folder: Path
     """The output folder for failing seeds."""
     shrunk: bool
-    """Whether they are made smaller first."""
+    """Whether a failing run is shrunk before it is written."""
     go_on: bool
-    """Whether seeds are run after one has failed."""
+    """Whether to continue with further seeds after one has failed."""
     all_marks: bool
     """Whether a situation that was never reached is a failure."""
     json_file: Path | None
@@ -52,7 +52,7 @@ class Campaign(msgspec.Struct, frozen=True, kw_only=True):
 def run(console: Console, campaign: Campaign) -> int:
     """Runs all seeds and returns the exit code."""
     tally = Tally()
-    began = reported = time.monotonic()
+    started_at = reported_at = time.monotonic()
     columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     bar = Progress(*columns, console=console, transient=True, disable=not console.is_terminal)
     outcomes = run_campaign(campaign.simulation.run_seed, campaign.seeds, campaign.jobs, campaign.rule)
@@ -61,20 +61,20 @@ def run(console: Console, campaign: Campaign) -> int:
         for outcome in outcomes:
             tally.add(outcome)
             bar.advance(task)
-            if not console.is_terminal and time.monotonic() - reported >= PROGRESS_INTERVAL_S:
-                reported = time.monotonic()
+            if not console.is_terminal and time.monotonic() - reported_at >= PROGRESS_INTERVAL_S:
+                reported_at = time.monotonic()
                 console.print(f"{tally.runs} of {len(campaign.seeds)} seeds run, {len(tally.failed)} failed")
             if not outcome.ok and not campaign.go_on:
                 break
-    elapsed_s = time.monotonic() - began
+    elapsed_s = time.monotonic() - started_at
     missed = [mark for mark in campaign.simulation.marks if mark not in tally.marks]
     _print_summary(console, campaign, tally, elapsed_s)
     _explain_failures(console, campaign, tally)
-    numbers = _statistics(campaign, tally, elapsed_s, missed)
+    statistics = _statistics(campaign, tally, elapsed_s, missed)
     if campaign.json_file is not None:
-        _write_statistics(campaign.json_file, numbers)
+        _write_statistics(campaign.json_file, statistics)
     if campaign.output is not Output.table:
-        show(numbers, campaign.output)
+        show(statistics, campaign.output)
     return 1 if tally.failed or (campaign.all_marks and missed) else 0
 
 
@@ -86,11 +86,11 @@ def replay(
     shrunk: bool,
     output: Output = Output.table,
 ) -> int:
-    """One run again, with its files; the exit code."""
+    """Runs one case again and writes its files. Returns the exit code: 1 if it violates an invariant."""
     outcome = case.run()
     if output is not Output.table:
-        about = {"violation": outcome.violation, "hash": outcome.hash, "folder": str(folder)}
-        show({"seed": case.seed, **about}, output)
+        result = {"violation": outcome.violation, "hash": outcome.hash, "folder": str(folder)}
+        show({"seed": case.seed, **result}, output)
     if outcome.ok:
         _write(console, folder, case)
         console.print(f"Seed {case.seed}: every invariant held. Hash {outcome.hash}.")
@@ -107,7 +107,7 @@ def replay_file(
     shrunk: bool,
     output: Output = Output.table,
 ) -> int:
-    """The run of a case.json again, as `replay`; raises CliError for a file that holds none."""
+    """Replays the run in a case.json, like `replay`. Raises CliError if the file contains no valid case."""
     case = case_in(path, simulation)
     try:
         return replay(console, simulation.system, case, folder, shrunk, output)
@@ -139,13 +139,13 @@ def configure(simulation: Simulation, rule: str | None, settings: Sequence[str])
 
 
 def check_rule(simulation: Simulation, name: str | None) -> None:
-    """Raises CliError for a rule that there is not."""
+    """Raises CliError if the simulation has no breakable rule of this name."""
     if name is not None and name not in simulation.rules:
         raise CliError(f"there is no rule {name!r} to break; choose from {', '.join(simulation.rules)}")
 
 
 def case_in(path: Path, simulation: Simulation) -> Case:
-    """Raises CliError where the file holds none."""
+    """Reads a case from a file. Raises CliError if the file contains none."""
     try:
         return read_case(path, simulation.case)
     except OSError as error:
@@ -182,24 +182,29 @@ def _explain(
     if shrunk:
         before = len(case.plan)
         with console.status(f"shrinking seed {case.seed}"):
-            case, how = shrink_case(case, outcome.violation or "")
+            case, shrinking = shrink_case(case, outcome.violation or "")
+        remark = "" if shrinking.minimal else ", when the budget ran out"
         console.print(
             f"  shrunk from {before} faults to {len(case.plan)} and to {case.options.clients.operations}"
-            f" operations in {how.attempts} runs{'' if how.minimal else ', when the budget ran out'}"
+            f" operations in {shrinking.attempts} runs{remark}"
         )
     _write(console, folder, case, outcome.violation)
-    again = f"faultlab sim {system} --case {shlex.quote(str(folder / CASE_FILE))}"
-    console.print(f"  again    {again}", soft_wrap=True)
+    replay_command = f"faultlab sim {system} --case {shlex.quote(str(folder / CASE_FILE))}"
+    console.print(f"  again    {replay_command}", soft_wrap=True)
 
 
 def _write(console: Console, folder: Path, case: Case, reported: str | None = None) -> None:
-    """`reported`: the violation that was printed; a shrunk run may break the same invariant differently."""
+    """Writes a run's files and prints their paths.
+
+    `reported` is the violation that was already printed. A shrunk run may break the same invariant
+    differently, and its violation is then printed too.
+    """
     try:
-        written = write_case(folder, case)
+        outcome = write_case(folder, case)
     except OSError as error:
         raise CliError(f"the run cannot be written to {folder}: {error.strerror}; give --out DIR") from error
-    if written.violation != reported:
-        console.print(f"  breaks   {written.violation or 'every invariant held'}", soft_wrap=True)
+    if outcome.violation != reported:
+        console.print(f"  breaks   {outcome.violation or 'every invariant held'}", soft_wrap=True)
     console.print(f"  trace    {folder / TRACE_FILE}", soft_wrap=True)
     console.print(f"  diagram  {folder / DIAGRAM_FILE}", soft_wrap=True)
 
@@ -229,8 +234,8 @@ def _print_summary(console: Console, campaign: Campaign, tally: Tally, elapsed_s
     for line in missed:
         console.print(Text.assemble(("  never reached  ", "yellow"), line), soft_wrap=True)
     if campaign.all_marks and missed:
-        never = "1 situation was" if len(missed) == 1 else f"{len(missed)} situations were"
-        console.print(f"{never} never reached.", style="red")
+        subject = "1 situation was" if len(missed) == 1 else f"{len(missed)} situations were"
+        console.print(f"{subject} never reached.", style="red")
     else:
         console.print("Every invariant held.", style="green")
 

@@ -30,10 +30,8 @@ OTHER: Final = "Other"
 
 
 def chapter_of(scenario: str) -> str:
-    matches = [
-        (len(pattern), chapter)
-        for chapter, patterns in CHAPTERS.items()
-        for pattern in patterns.split()
-        if fnmatchcase(scenario, pattern)
-    ]
+    """Returns the title of the chapter that the scenario of this name belongs to."""
+    matches: list[tuple[int, str]] = []
+    for chapter, patterns in CHAPTERS.items():
+        matches += [(len(pattern), chapter) for pattern in patterns.split() if fnmatchcase(scenario, pattern)]
     return max(matches)[1] if matches else OTHER

@@ -1,4 +1,4 @@
-"""Shell completions for arguments: known at once, and mostly without a running world."""
+"""Shell completions for arguments. They are fast, and most need no running world."""
 
 # Imports inside functions are deferred to keep start-up fast.
 
@@ -25,7 +25,7 @@ BUILT_IN: Final = (
     "services",
     "statefulsets",
 )
-"""Categories, and those of Kubernetes' own kinds that a lab has to do with."""
+"""The categories, and those of Kubernetes' own kinds that matter in a lab."""
 _NAMES: Final = re.compile(r"^    plural: (\S+)$|^    - (\S+)$", re.MULTILINE)
 
 
@@ -39,18 +39,17 @@ def faults(incomplete: str) -> list[str]:
 
 
 def kinds(incomplete: str) -> list[str]:
-    """Also of the last one in `raft,pods`."""
+    """Completes resource kinds. In a list such as `raft,pods`, it completes the last one."""
     before, comma, last = incomplete.rpartition(",")
     return [f"{before}{comma}{name}" for name in sorted({*BUILT_IN, *_own_kinds()}) if name.startswith(last)]
 
 
 def objects(ctx: typer.Context, incomplete: str) -> list[str]:
-    """Completes object names of the preceding kind from the embedded world; nothing where none runs."""
+    """Completes the names of the objects of the preceding kind, if the embedded world is running."""
     return _named(str(ctx.params.get("kind") or ""), ctx, incomplete)
 
 
 def pods(ctx: typer.Context, incomplete: str) -> list[str]:
-    """Completes pod names."""
     return _named("pods", ctx, incomplete)
 
 
@@ -59,24 +58,27 @@ def _of(shelf: Shelf, incomplete: str) -> list[str]:
 
 
 def _own_kinds() -> Iterator[str]:
-    """Plurals and short names, from the head of each CRD: reading them whole takes seconds."""
+    """Yields the plurals and short names of the lab's kinds.
+
+    Only the head of each CRD is searched, because parsing them whole takes seconds.
+    """
     for file in crd_folder().glob("*.yaml"):
         head, _, _ = file.read_text(encoding="utf-8").partition("  versions:")
-        for plural, other in _NAMES.findall(head):
-            yield plural or other
+        for plural, short_name in _NAMES.findall(head):
+            yield plural or short_name
 
 
 def _named(kind: str, ctx: typer.Context, incomplete: str) -> list[str]:
-    given: dict[str, Any] = ctx.params
-    if not kind or any(given.get(option) for option in ("world", "context", "kubeconfig")):
+    params: dict[str, Any] = ctx.params
+    if not kind or any(params.get(option) for option in ("world", "context", "kubeconfig")):
         return []  # A cluster may take its time to answer.
     from faultlab_cli.cluster.contexts import existing
     from faultlab_cli.errors import CliError
 
     try:
         kube = existing(None, None, None)
-        path = kube.resource(kind).path(given.get("namespace") or kube.namespace)
-        found = [item["metadata"]["name"] for item in kube.items(path)]
+        path = kube.resource(kind).path(params.get("namespace") or kube.namespace)
+        names = [manifest["metadata"]["name"] for manifest in kube.items(path)]
     except CliError:
         return []
-    return [name for name in found if name.startswith(incomplete)]
+    return [name for name in names if name.startswith(incomplete)]

@@ -1,6 +1,6 @@
-"""The manual's page of concepts as an index: which terms it explains, and by which scenarios.
+"""An index of the manual's concepts page: which terms it explains, and which scenarios demonstrate them.
 
-In docs/concepts.md each list item or paragraph has its terms in bold and its scenarios as code.
+In docs/concepts.md, each list item or paragraph has its terms in bold and its scenarios as code.
 """
 
 import re
@@ -20,16 +20,17 @@ _OPTIONAL_ENDINGS: Final = frozenset(
 
 @dataclass(frozen=True)
 class Concept:
-    """One item of the page."""
+    """One list item or paragraph of the concepts page."""
 
     section: str
     terms: tuple[str, ...]
     scenarios: tuple[str, ...]
-    """All that is written as code, which need not be a scenario's name."""
+    """Everything that the item writes as code. Not all of it need be a scenario's name."""
     text: str
-    """Without markup."""
+    """The item's text without markup."""
 
     def explains(self, phrase: str) -> bool:
+        """Returns whether the phrase is one of this concept's terms."""
         return any(key_of(term) == key_of(phrase) for term in self.terms)
 
 
@@ -38,29 +39,31 @@ def page() -> Path:
 
 
 def concepts() -> list[Concept]:
-    """In the page's order."""
-    found = []
+    """Returns the concepts in the order of the page."""
+    parsed_concepts = []
     for section in page().read_text(encoding="utf-8").split("\n## ")[1:]:
         title, _, body = section.partition("\n")
-        for item in re.split(r"\n *- |\n\n", body):
-            text = " ".join(item.removeprefix("- ").split())
+        for paragraph in re.split(r"\n *- |\n\n", body):
+            text = " ".join(paragraph.removeprefix("- ").split())
             terms, scenarios = re.findall(r"\*\*(.+?)\*\*", text), re.findall(r"`(.+?)`", text)
             if terms:
                 without_links = re.sub(r"\[(.+?)\]\(.+?\)", r"\1", text)
-                found.append(
+                parsed_concepts.append(
                     Concept(title, tuple(terms), tuple(scenarios), re.sub(r"\*\*|`", "", without_links))
                 )
-    return found
+    return parsed_concepts
 
 
 def words_of(text: str) -> list[str]:
-    """The words in lower case and in the singular, without hyphens and other punctuation."""
+    """Returns the words of the text in lower case and in the singular, without any punctuation."""
     words = re.findall(r"[^\W_]+", text.lower())
     return [_singular(word) for word in words]
 
 
 def key_of(phrase: str) -> Sequence[str]:
-    """Equal for the ways in which people write a term: `Exactly once` and `exactly-once delivery`."""
+    """Returns a key that is equal for all spellings of a term, as for `Exactly once` and `exactly-once
+    delivery`.
+    """
     words = words_of(phrase)
     return words[:-1] if len(words) > 1 and words[-1] in _OPTIONAL_ENDINGS else words
 

@@ -25,7 +25,7 @@ _CLIENTS: Final = {
 
 
 class Entrances:
-    """The ways into one system."""
+    """Finds the pods through which a client can reach one system."""
 
     def __init__(self, kube: Kube, namespace: str, name: str) -> None:
         self._kube = kube
@@ -34,39 +34,41 @@ class Entrances:
         self._where = ("" if namespace == kube.namespace else f" -n {shlex.quote(namespace)}") + kube.options
 
     def pods(self, member: str | None) -> list[str]:
-        """The running pods that serve clients in Redis's protocol; with `member`, that one whatever its role.
+        """Returns the running pods that serve clients in Redis's protocol, or only `member`, whatever its
+        role.
 
-        Raises CliError if the system or the member is not there, or needs another client.
+        Raises CliError if the system or the member does not exist, or needs another client.
         """
         path = f"/api/v1/namespaces/{self._namespace}/pods"
-        found = self._kube.items(path, params={"labelSelector": f"{SYSTEM_NAME}={self._name}"})
-        # A load's pod has the label of its system too, also of one that is not the lab's.
-        if not any(map(_listener, found)):
+        system_pods = self._kube.items(path, params={"labelSelector": f"{SYSTEM_NAME}={self._name}"})
+        # A load's pod also has the label of its system, even if that system is not one of the lab's.
+        if not any(map(_listener, system_pods)):
             raise self._not_the_labs_own(member)
-        alive = {pod["metadata"]["name"]: pod for pod in found if _is_running(pod)}
+        alive = {pod["metadata"]["name"]: pod for pod in system_pods if _is_running(pod)}
         running = {name: pod for name, pod in alive.items() if _listener(pod)}
         if member is not None and member not in running:
             if member in alive:
                 raise self._listens_elsewhere(alive[member])
             raise self._no_such_member(member, list(running))
         names = [member] if member else [name for name, pod in running.items() if _serves_clients(pod)]
-        ours = [name for name in names if _listener(running[name])["name"] != _SERVER]
-        if names and not ours:
+        redis_pods = [name for name in names if _listener(running[name])["name"] != _SERVER]
+        if names and not redis_pods:
             raise self._has_its_own_client(running[names[0]])
-        return ours
+        return redis_pods
 
     def another_protocol(self, pod: str) -> CliError:
-        """For a pod whose answer was not Redis's protocol."""
+        """Returns the error for a pod whose reply was not in Redis's protocol."""
         return CliError(
             f"{pod} does not speak Redis's protocol on port {CLIENT_PORT}. Connect its own client to "
             f"127.0.0.1:{_LOCAL_PORT} after:\n  {self._forward(pod, CLIENT_PORT)}"
         )
 
     def _no_such_member(self, member: str, running: Sequence[str]) -> CliError:
-        there = ", ".join(running) or "none"
-        return CliError(f"{member} is not a running member of {self._name}; running: {there}")
+        running_names = ", ".join(running) or "none"
+        return CliError(f"{member} is not a running member of {self._name}; running: {running_names}")
 
     def _listens_elsewhere(self, pod: Document) -> CliError:
+        """Returns the error for a member that does not listen on the lab's client port."""
         name = pod["metadata"]["name"]
         for container in pod["spec"]["containers"]:
             for port in container.get("ports") or ():
@@ -78,6 +80,7 @@ class Entrances:
         return CliError(f"{name} serves no clients: name another member, or leave --member out")
 
     def _has_its_own_client(self, pod: Document) -> CliError:
+        """Returns the error for a pod that runs a public image, whose server needs its own client."""
         name, image = pod["metadata"]["name"], _listener(pod)["image"]
         program = "sh"
         if _serves_clients(pod) and self._protocol(_kind(pod)) == "postgres":
@@ -88,6 +91,7 @@ class Entrances:
         )
 
     def _not_the_labs_own(self, member: str | None) -> CliError:
+        """Returns the error for a name that is one of the user's own systems, or no system at all."""
         from faultlab_operator.systems import SYSTEMS
 
         for kind, system in SYSTEMS.items():
@@ -97,8 +101,8 @@ class Entrances:
                 members = system.topology.members(manifest)
                 if member is not None and member not in members:
                     return self._no_such_member(member, members)
-                chosen = members if member is None else (member,)
-                return self._use_a_forward(system.clients.speaks(resource), chosen, ports)
+                candidates = members if member is None else (member,)
+                return self._use_a_forward(system.clients.speaks(resource), candidates, ports)
         return CliError(
             f"there is no store {self._name} in namespace {self._namespace}; `faultlab get faultlab -A` "
             "shows all. A scenario removes its systems when it ends, unless it is run with --keep"
@@ -155,7 +159,7 @@ def _serves_clients(pod: Document) -> bool:
 
 
 def _listener(pod: Document) -> Document:
-    """The container with the clients' port; empty if there is none."""
+    """Returns the pod's container that has the client port, or an empty dict if there is none."""
     for container in pod["spec"]["containers"]:
         if any(port.get("containerPort") == CLIENT_PORT for port in container.get("ports") or ()):
             return dict(container)

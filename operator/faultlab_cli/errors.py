@@ -2,9 +2,9 @@
 
 
 class CliError(Exception):
-    """A sentence for the person at the terminal; the command exits with `code`.
+    """An error whose message is printed for the user. The command then exits with `code`.
 
-    It may quote what the user wrote, so secrets are masked.
+    The message may quote the user's input, so secrets in it are masked.
     """
 
     def __init__(self, message: str, code: int = 2) -> None:

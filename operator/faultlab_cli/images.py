@@ -35,24 +35,28 @@ def images_of(scenario: Mapping[str, Any]) -> list[str]:
                 names += system.topology.images(manifest)
             else:
                 pod = manifest["spec"]["template"]["spec"]
-                names += [each["image"] for each in (*(pod.get("initContainers") or ()), *pod["containers"])]
+                containers = (*(pod.get("initContainers") or ()), *pod["containers"])
+                names += [container["image"] for container in containers]
     return sorted({name for name in names if isinstance(name, str) and not name.startswith("faultlab/")})
 
 
 def library_images(*, with_findings: bool = False) -> list[str]:
     """Returns the images of the scenarios that come with the lab.
 
-    Those of the published findings are large, and each serves one system, so they wait for their first use,
-    even if another scenario has them too.
+    The images of the published findings are large and each serves one system. Unless `with_findings` is set
+    they are left out, even if another scenario uses them too, and so are fetched on first use.
     """
     names: set[str] = set()
-    of_findings: set[str] = set()
+    findings_images: set[str] = set()
     for file in SCENARIOS.folder.glob("*.yaml"):
-        own = {name for scenario in read_documents(file) if scenario for name in images_of(scenario)}
-        names |= own
+        file_images: set[str] = set()
+        for scenario in read_documents(file):
+            if scenario:
+                file_images.update(images_of(scenario))
+        names |= file_images
         if chapter_of(file.stem) == PUBLISHED_FINDINGS:
-            of_findings |= own
-    return sorted(names if with_findings else names - of_findings)
+            findings_images |= file_images
+    return sorted(names if with_findings else names - findings_images)
 
 
 @contextmanager
@@ -79,15 +83,20 @@ def prefetch(scenario: Mapping[str, Any], console: Console) -> None:
                 build_folder(resolver, name, folder, console)
                 continue
             with progress_bar(name, console) as progress:
-                found = resolver.resolve(name, progress)
-            warn_of_substitution(found.substitution, console)
+                image = resolver.resolve(name, progress)
+            warn_of_substitution(image.substitution, console)
     _install_requirements(scenario, console)
 
 
 def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None:
-    """Fills the cache from which the load's node takes them. That node tries again, and the load reports."""
+    """Installs the load's requirements into the cache from which its node takes them.
+
+    Failures are ignored here: the node tries again, and the load reports them.
+    """
     match scenario:
-        case {"spec": {"load": {"client": dict(own)} | {"locustfile": dict(own)}}} if own.get("requirements"):
+        case {"spec": {"load": {"client": dict(code_spec)} | {"locustfile": dict(code_spec)}}} if (
+            code_spec.get("requirements")
+        ):
             pass
         case _:
             return
@@ -97,17 +106,17 @@ def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None
     from faultlab_operator.loads.locustfile import Locustfile
 
     with suppress(ValidationError), resolving() as resolver:
-        code = Locustfile.model_validate(own)
+        code = Locustfile.model_validate(code_spec)
         if code.secrets or code.image:
             return  # A Secret may name the index, and only the node can read it.
         request = requirements_request(code.requirements or (), code.index_url, code.env or {})
-        if wanted := wanted_by(INSTALLER, {REQUIREMENTS_VARIABLE: request}):
+        if requirements := wanted_by(INSTALLER, {REQUIREMENTS_VARIABLE: request}):
             with suppress(ImageError), progress_bar("requirements", console) as progress:
-                install(resolver.cache, wanted, progress)
+                install(resolver.cache, requirements, progress)
 
 
 def build_folder(resolver: "Resolver", name: str, folder: "Folder", console: Console) -> "Built":
-    """Installs a folder's packages, and warns of all that its Dockerfile would have done besides."""
+    """Installs a folder's packages, and warns of each step of its Dockerfile that was skipped."""
     from faultlab_embedded.images.folders.builder import build
 
     masker = masker_for(folder.build_args)

@@ -1,4 +1,4 @@
-"""Starts, holds and stops the embedded world with the lab in it."""
+"""Starts and stops the embedded world with the lab in it, and keeps it alive while a command uses it."""
 
 import os
 import socket
@@ -22,7 +22,7 @@ from faultlab_embedded.world.home import Home
 _HOLD_ATTEMPTS = 3
 _PORT_ATTEMPTS = 3
 PAGES_PORT = 8088
-"""The pages are served on this port if it is free; else on one that is."""
+"""The port on which the pages are served if it is free. Otherwise any free port is used."""
 
 
 def home() -> Path:
@@ -35,18 +35,21 @@ def home() -> Path:
 
 def ip_families() -> list[str]:
     """Returns the pods' address families: FAULTLAB_IP_FAMILIES, as `IPv6` or `IPv4,IPv6`, else IPv4."""
-    given = os.environ.get("FAULTLAB_IP_FAMILIES") or "IPv4"
+    setting = os.environ.get("FAULTLAB_IP_FAMILIES") or "IPv4"
     known = {"ipv4": "IPv4", "ipv6": "IPv6"}
-    named = [each.strip().lower() for each in given.split(",")]
-    if not set(named) <= set(known) or len(set(named)) < len(named):
+    names = [family.strip().lower() for family in setting.split(",")]
+    if not set(names) <= set(known) or len(set(names)) < len(names):
         raise CliError(
-            f"FAULTLAB_IP_FAMILIES is {given!r}: write IPv4, IPv6, or both with a comma between them"
+            f"FAULTLAB_IP_FAMILIES is {setting!r}: write IPv4, IPv6, or both with a comma between them"
         )
-    return [known[name] for name in named]
+    return [known[name] for name in names]
 
 
 def start(*, persist: bool) -> world.WorldInfo:
-    """The running world, started if there is none; raises CliError that says what to do."""
+    """Starts the embedded world unless it is running, and returns its info. Raises CliError with a remedy.
+
+    With `persist`, the world keeps running after its last user has ended.
+    """
     try:
         for _ in range(_PORT_ATTEMPTS):
             try:
@@ -87,13 +90,16 @@ def _start_at(port: int, persist: bool) -> world.WorldInfo:
 
 @contextmanager
 def held() -> Iterator[world.WorldInfo]:
-    """The world while the block runs; one that was started for it ends with its last holder."""
+    """Keeps the embedded world running during the block.
+
+    If it had to be started, it ends with its last user.
+    """
     with ExitStack() as stack:
         yield _start_and_hold(stack)
 
 
 def _start_and_hold(stack: ExitStack) -> world.WorldInfo:
-    """A world that `start` found may have been about to end: then start a new one."""
+    """Starts the world and registers as its user. Retries if the world that was found was about to end."""
     for _ in range(_HOLD_ATTEMPTS):
         start(persist=False)
         try:
@@ -106,6 +112,7 @@ def _start_and_hold(stack: ExitStack) -> world.WorldInfo:
 
 
 def running() -> world.WorldInfo | None:
+    """Returns the info of the embedded world, or None if it is not running."""
     return world.status(home())
 
 

@@ -19,17 +19,17 @@ SYSTEM_NAMESPACE = "faultlab-system"
 DEFAULT_NAMESPACE = "faultlab"
 IMAGE = f"faultlab/faultlab:{__version__}"
 INSTALLER = (sys.executable, "-P", "-m", "faultlab.load.service.packages")
-"""Installs a load's requirements for that image, outside the world."""
+"""The command that installs a load's requirements for `IMAGE`. It runs outside the world."""
 RUNTIME_ROOT = "/run/faultlab/containers"
 OPERATOR = "faultlab-operator"
 OPERATOR_PORT = 8080
-"""The lab's own page, live views and artifacts."""
+"""The port of the lab's web UI, live views and artifacts."""
 LOCUST_PORT = 8089
 """The operator passes requests to this port on to the Locust pages of running loads."""
 ARTIFACTS = "faultlab-artifacts"
 """The claim that holds the runs' files, so that a later world finds them again."""
 AGENT_SECRET = "faultlab-agent"
-"""Made by the operator; the agent's pod waits for it."""
+"""The Secret with the agent's key. The operator creates it, and the agent's pod waits for it."""
 _PASSED_ON = ("FAULTLAB_KEEP_BYTES",)
 """Settings of the operator that come from the environment in which the world is started."""
 
@@ -58,8 +58,7 @@ def static_pods(pages_url: str) -> list[Document]:
 
 
 def operator_page(pages_url: str, port: int) -> str:
-    """Returns the URL under `pages_url` that proxies to a port of the operator; without a slash at the
-    end."""
+    """Returns the URL below `pages_url` that proxies to a port of the operator, without a trailing slash."""
     pods = f"{pages_url}/api/v1/namespaces/{SYSTEM_NAMESPACE}/pods"
     return f"{pods}/{OPERATOR}:{port}/proxy"
 
@@ -156,4 +155,5 @@ def _claim(name: str, size: str) -> Document:
 
 
 def _field(name: str, path: str) -> Document:
+    """Returns an environment variable whose value is the pod's field at `path`."""
     return {"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}}

@@ -1,4 +1,4 @@
-"""A group whose commands are imported when they are asked for, so that each start pays for one of them."""
+"""A command group that imports each command on first use, so that a start only pays for one command."""
 
 from collections.abc import Iterator, Mapping
 from importlib import import_module
@@ -10,8 +10,11 @@ from typer.core import TyperGroup
 from faultlab_cli.terminal.broken_pipe import detect_broken_pipe
 
 Sections = Mapping[str, Mapping[str, str]]
-"""Headings of the help page, each with its commands by name: `module:attribute` within this package, which is
-a function with typer's annotations or a Typer with commands of its own."""
+"""Maps each heading of the help page to its commands, and each command's name to its `module:attribute`.
+
+The module is within this package. The attribute is a function with typer's annotations, or a Typer with
+commands of its own.
+"""
 
 SETTINGS: dict[str, Any] = {"help_option_names": ["-h", "--help"], "max_content_width": 110}
 PLAIN: dict[str, Any] = {
@@ -20,21 +23,22 @@ PLAIN: dict[str, Any] = {
     "rich_markup_mode": None,
     "context_settings": SETTINGS,
 }
-"""Settings shared by every Typer. Boxes around the help would take more time to import than all else
-together."""
+"""Settings shared by every Typer. They turn off rich's help boxes, whose import would dominate start-up."""
 
 COMPLETED: dict[str, Any] = {**PLAIN, "add_completion": True}
-"""Settings of the top-level Typer: with the options that tell a shell how to complete commands."""
+"""Settings of the top-level Typer, which also has the options for shell completion."""
 
 MAX_LINE = 200
-"""Characters of a command's first sentence on the help page, where it may take two lines."""
+"""The length limit of a command's first sentence on the help page, where it may take two lines."""
 
 
 class Commands(Mapping[str, Any]):
-    """click's commands by name, each made at its first use."""
+    """Maps names to click commands, and loads each command on first use."""
 
     def __init__(self, sections: Sections) -> None:
-        self._targets = {name: target for section in sections.values() for name, target in section.items()}
+        self._targets: dict[str, str] = {}
+        for section in sections.values():
+            self._targets.update(section)
         self._made: dict[str, Any] = {}
 
     def __getitem__(self, name: str) -> Any:
@@ -51,18 +55,20 @@ class Commands(Mapping[str, Any]):
 
 def _command(name: str, target: str) -> Any:
     module, _, attribute = target.partition(":")
-    found = getattr(import_module(f"{__package__}.{module}"), attribute)
-    if not isinstance(found, typer.Typer):
-        alone = typer.Typer(**PLAIN)
-        alone.command(name)(found)
-        found = alone
-    command = typer.main.get_command(found)
+    app = getattr(import_module(f"{__package__}.{module}"), attribute)
+    if not isinstance(app, typer.Typer):
+        wrapper = typer.Typer(**PLAIN)
+        wrapper.command(name)(app)
+        app = wrapper
+    command = typer.main.get_command(app)
     command.name = name
     return command
 
 
 def group(sections: Sections) -> type[TyperGroup]:
-    """A typer group of these commands, with what they share at their end."""
+    """Returns a typer group class with these commands, which also handles a closed output pipe for all of
+    them.
+    """
 
     class Lazy(TyperGroup):
         def __init__(self, **settings: Any) -> None:
@@ -74,7 +80,7 @@ def group(sections: Sections) -> type[TyperGroup]:
             return list(self.commands)
 
         def format_commands(self, _ctx: Any, formatter: Any) -> None:
-            """Each section under its heading."""
+            """Lists each section's commands under its heading."""
             column = max(map(len, self.commands))
             for heading, names in sections.items():
                 with formatter.section(heading):
@@ -84,7 +90,7 @@ def group(sections: Sections) -> type[TyperGroup]:
                     )
 
         def invoke(self, ctx: Any) -> Any:
-            """Runs the command that was asked for."""
+            """Runs the selected command."""
             with detect_broken_pipe():
                 return super().invoke(ctx)
 

@@ -1,6 +1,6 @@
 """Finds the bundled manifests of chaos/scenarios and chaos/faults by name.
 
-A wheel carries them in this package's folder `manifests`; in a checkout they are read where they lie.
+A wheel carries them in this package's folder `manifests`; in a checkout they are read from `chaos`.
 """
 
 import difflib
@@ -16,7 +16,7 @@ SUFFIXES = (".yaml", ".yml")
 
 @dataclass(frozen=True)
 class Shelf:
-    """All manifests of one sort. `plural` is its folder, and the command that lists it."""
+    """The bundled manifests of one sort. `plural` names their folder, and the command that lists them."""
 
     singular: str
     plural: str
@@ -30,7 +30,10 @@ class Shelf:
         return sorted(file.stem for file in self.folder.glob("*.yaml"))
 
     def text(self, name: str) -> str:
-        """The manifest of this name, as it is; raises CliError that names what is meant, or all there are."""
+        """Returns the text of the manifest with this name.
+
+        Raises CliError, with suggestions, if there is none.
+        """
         file = self.folder / f"{name}.yaml"
         if file.stem != name or not os.path.isfile(file):
             raise CliError(f"there is no {self.singular} {name!r} in the library; {self._instead(name)}")
@@ -49,15 +52,17 @@ class Shelf:
         return sentence + dot.strip()
 
     def file(self, given: Path) -> Path:
-        """Resolves a name to a file: as a path, in the current folder, or in the library. A path that does
-        not exist is returned unchanged, so that opening it reports the error."""
+        """Resolves a name to a file: as a path, in the current folder, or in the library.
+
+        A path that does not exist is returned unchanged, so that opening it reports the error.
+        """
         if given.exists() and not given.is_dir():
             return given
         if given.name != str(given) or given.suffix in SUFFIXES:
             return given
         for suffix in SUFFIXES:
-            if (own := given.with_name(given.name + suffix)).is_file():
-                return own
+            if (local_file := given.with_name(given.name + suffix)).is_file():
+                return local_file
         if given.name in self.names():
             return self.folder / f"{given.name}.yaml"
         raise CliError(
@@ -66,9 +71,9 @@ class Shelf:
         )
 
     def _instead(self, name: str) -> str:
-        close = difflib.get_close_matches(name, self.names(), n=2)
-        meant = f"did you mean {' or '.join(close)}? " if close else ""
-        return f"{meant}`faultlab {self.plural}` lists them"
+        similar = difflib.get_close_matches(name, self.names(), n=2)
+        suggestion = f"did you mean {' or '.join(similar)}? " if similar else ""
+        return f"{suggestion}`faultlab {self.plural}` lists them"
 
 
 SCENARIOS = Shelf("scenario", "scenarios")

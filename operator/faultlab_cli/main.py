@@ -1,4 +1,4 @@
-"""The command `faultlab`: arguments in, the other modules' work, exit codes out."""
+"""The entry point of `faultlab`: the table of commands, and the mapping of errors to exit codes."""
 
 # Imports inside functions are deferred to keep start-up fast.
 
@@ -6,6 +6,7 @@ import io
 import os
 import signal
 import sys
+from itertools import chain
 
 import typer
 
@@ -67,7 +68,10 @@ COMMANDS: lazy_commands.Sections = {
         "version": "commands.machine:version",
     },
 }
-"""A new command is one line here and a function in `commands`, whose docstring is its help."""
+"""All commands, by their heading on the help page.
+
+A new command needs one line here and a function in `commands`, whose docstring is its help.
+"""
 
 INTERRUPTED = 130
 
@@ -80,21 +84,21 @@ def _faultlab(ctx: typer.Context) -> None:
     if ctx.invoked_subcommand is None:
         from faultlab_cli.learn.welcome import print_welcome
 
-        print_welcome(name for section in COMMANDS.values() for name in section)
-        # A script whose command came out empty must not go on as after a Pass.
+        print_welcome(chain.from_iterable(COMMANDS.values()))
+        # Fail, so that a script whose arguments were empty by mistake does not continue as after a Pass.
         raise typer.Exit(2)
 
 
 def _terminate(signum: int, _frame: object) -> None:
-    """SIGTERM ends a run as Ctrl-C does: healed and cleaned up."""
+    """Turns SIGTERM into Ctrl-C, so that a run is healed and cleaned up in the same way."""
     del signum
     raise KeyboardInterrupt
 
 
 def main() -> None:
-    """Entry point: every expected error is one line on standard error and an exit code."""
-    # Optional imports of httpx, which take half of a small command's time: a command line of its own, with
-    # rich and pygments, and HTTP/2, which nothing here speaks.
+    """Runs the command line. Every expected error becomes one line on standard error and an exit code."""
+    # Block optional imports of httpx, which take half of a small command's time: its own command line, with
+    # rich and pygments, and HTTP/2, which nothing here uses.
     for module in ("httpx._main", "h2"):
         sys.modules.setdefault(module, None)  # type: ignore[arg-type]
     signal.signal(signal.SIGTERM, _terminate)

@@ -46,7 +46,7 @@ class Manifest:
 
 
 def read_manifests(path: str) -> Iterator[Document]:
-    """Every manifest in a file, in a folder's *.yaml and *.yml files, or on standard input (`-`).
+    """Yields every manifest in a file, in a folder's *.yaml and *.yml files, or on standard input (`-`).
 
     Namespaces come first, since the other objects need them and kompose writes them in between.
     """
@@ -68,12 +68,12 @@ def _manifests(path: str) -> Iterator[Document]:
 
 
 def read_documents(file: Path | None) -> list[Any]:
-    """The YAML or JSON documents of a file, or of standard input for None. Raises CliError."""
+    """Returns the YAML or JSON documents of a file, or of standard input for None. Raises CliError."""
     return _read(file)[1]
 
 
 def read_file(file: Path | None) -> list[Manifest]:
-    """Like `read_documents`, with the lines that the documents are on."""
+    """Reads the documents like `read_documents`, and adds the lines that they are on."""
     text, documents = _read(file)
     return with_lines(documents, text, str(file or "standard input"))
 
@@ -101,8 +101,10 @@ def _read(file: Path | None) -> tuple[str, list[Any]]:
 
 
 def refuse_compose(path: str) -> None:
-    """Raises CliError if the path is a Compose file, or a file that cannot be parsed. For commands that
-    would otherwise first complain that no cluster is running."""
+    """Raises CliError if the path is a Compose file, or a file that cannot be parsed.
+
+    This is for commands that would otherwise first complain that no cluster is running.
+    """
     if os.path.isfile(path):  # A pipe can be read only once.
         read_documents(Path(path))
 
@@ -137,7 +139,10 @@ def check_fields(document: Document, schema: Any, source: str) -> None:
 
 
 def files_in(path: str) -> list[Path] | list[None]:
-    """The file, or the YAML files of a folder. `-` gives None, which stands for standard input."""
+    """Returns the file, or the YAML files of a folder.
+
+    `-` gives `[None]`, which stands for standard input.
+    """
     if path == "-":
         return [None]
     source = Path(path)

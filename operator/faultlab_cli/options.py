@@ -25,7 +25,7 @@ class RunWorld(StrEnum):
 
 
 def output_option(document: str) -> Any:
-    """`--output`, with what it prints as json or yaml."""
+    """Returns the option `--output`. `document` describes, for the help, what json or yaml prints."""
     return typer.Option("--output", "-o", help=f"json or yaml prints {document}.")
 
 

@@ -11,7 +11,7 @@ from faultlab_cli.errors import CliError
 
 
 def check_folder(folder: Path) -> None:
-    """Raises CliError unless files can be written to the folder, made where it is missing. Leaves nothing."""
+    """Raises CliError unless the folder exists or can be created, and is writable. Leaves nothing behind."""
     try:
         _try(folder)
     except OSError as error:
@@ -21,8 +21,7 @@ def check_folder(folder: Path) -> None:
 
 
 def check_file(path: Path) -> None:
-    """Raises CliError unless the file can be written, its folder made where that is missing. Leaves
-    nothing."""
+    """Raises CliError unless the file and its folder can be written or created. Leaves nothing behind."""
     try:
         if path.is_dir():
             raise CliError(f"{path} is a folder: name a file in it")
@@ -35,7 +34,7 @@ def check_file(path: Path) -> None:
 
 
 def file_argument(text: str) -> Path:
-    """A path for argparse's `type`, refused with its usage where nothing can be written there."""
+    """Parses an output path for argparse's `type`. Raises ArgumentTypeError if the file cannot be written."""
     path = Path(text)
     try:
         check_file(path)
@@ -45,12 +44,13 @@ def file_argument(text: str) -> Path:
 
 
 def _try(folder: Path) -> None:
-    missing = [each for each in (folder, *folder.parents) if not each.exists()]
+    """Writes a temporary file into the folder, and removes the folders created for that. Raises OSError."""
+    missing = [path for path in (folder, *folder.parents) if not path.exists()]
     try:
         folder.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryFile(dir=folder):
             pass
     finally:
-        for each in missing:
+        for path in missing:
             with contextlib.suppress(OSError):
-                each.rmdir()
+                path.rmdir()

@@ -1,10 +1,11 @@
-"""`faultlab connect NAME`: a prompt on a store, as redis-cli's, that also says which member answered."""
+"""`faultlab connect NAME`: a prompt on a store like redis-cli's, which also shows which member replied."""
 
 import contextlib
 import socket
 import sys
 import time
 from collections.abc import Iterator, Sequence
+from itertools import chain
 from typing import Any
 
 import hiredis
@@ -23,12 +24,12 @@ from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_kube.remote.client import PodName
 
 ANSWER_TIMEOUT_S = 15.0
-"""A member that is cut off says so itself, earlier than this."""
+"""How long to wait for a reply. A member that is cut off reports that itself, within this time."""
 STATUSES = (b"OK", b"PONG", b"QUEUED", b"RESET")
-"""Shown without quotes: the parser does not tell them from values."""
+"""Status replies, which are shown without quotes. The parser does not distinguish them from values."""
 ENDINGS = ("quit", "exit")
 MOST_LISTED = 20
-"""A store with more commands than this is a Redis to its users."""
+"""A store with more commands than this is treated as a Redis, and its commands are not listed."""
 HINT = "Try SET greeting hello, then GET greeting. Type help for more, Ctrl-D to quit."
 HELP = """\
 Type Redis commands, one per line. Quote values that contain spaces.
@@ -44,11 +45,11 @@ Commands take the same arguments as in Redis: https://redis.io/commands"""
 
 
 class NoAnswer(Exception):
-    """The member, or the way to it, is gone, or it says nothing."""
+    """The member is gone, cannot be reached, or does not reply."""
 
 
 class NotResp(NoAnswer):
-    """What it says is not Redis's protocol."""
+    """The member's reply is not in Redis's protocol."""
 
 
 class Store:
@@ -57,7 +58,7 @@ class Store:
     def __init__(
         self, kube: Kube, forwarder: Forwarder, namespace: str, name: str, member: str | None = None
     ) -> None:
-        """`member`: this one and no other."""
+        """If `member` is given, only that member is used."""
         self._entrances = Entrances(kube, namespace, name)
         self._forwarder = forwarder
         self._namespace = namespace
@@ -71,7 +72,7 @@ class Store:
         """The connected member."""
 
     def open(self) -> None:
-        """Connects to a member that is there; raises CliError where there is none."""
+        """Connects to a running member. Raises CliError if none can be reached."""
         self.close()
         problem = f"no member of {self._name} is running"
         for pod in self._entrances.pods(self._member):
@@ -89,29 +90,37 @@ class Store:
         raise CliError(problem)
 
     def ask(self, words: Sequence[bytes]) -> tuple[Any, str]:
-        """The reply, and who gave it in which term if it says so; raises NoAnswer."""
+        """Sends a command. Raises NoReply.
+
+        Returns the reply, and a text with the replying member and its term, which is empty if the store omits
+        them.
+        """
         reply = self._exchange(words)
         if isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], list) and len(reply[1]) == 2:
             value, (member, term) = reply
-            return value, f"{member.decode(errors='replace')}, term {term}" if isinstance(
-                member, bytes
-            ) else ""
+            if not isinstance(member, bytes):
+                return value, ""
+            return value, f"{member.decode(errors='replace')}, term {term}"
         return reply, ""
 
     def own_commands(self) -> dict[str, str]:
-        """The summary of each command, for a system that has a few of its own. Empty for one that has Redis's
-        commands, or does not say."""
+        """Returns the summary of each command, for a system that has a few commands of its own.
+
+        The result is empty for a system that has Redis's commands, or does not list them.
+        """
         try:
             docs, _ = self.ask((b"COMMAND", b"DOCS"))
         except NoAnswer:
             self.close()
             return {}
-        found = {}
+        summaries = {}
         for name, fields in _pairs(docs):
             command = "".join(plain(name)).upper()
             if command not in LOCAL_COMMANDS:
-                found[command] = "".join(plain([text for key, text in _pairs(fields) if key == b"summary"]))
-        return found if len(found) <= MOST_LISTED else {}
+                summaries[command] = "".join(
+                    plain([text for key, text in _pairs(fields) if key == b"summary"])
+                )
+        return summaries if len(summaries) <= MOST_LISTED else {}
 
     @property
     def connected(self) -> bool:
@@ -156,7 +165,7 @@ class Store:
 
 
 def _pairs(reply: Any) -> list[tuple[Any, Any]]:
-    """The entries of a map, which RESP2 sends as a flat list."""
+    """Returns the entries of a map reply, which RESP2 sends as a flat list."""
     if isinstance(reply, dict):
         return list(reply.items())
     return list(zip(reply[::2], reply[1::2], strict=False)) if isinstance(reply, list) else []
@@ -184,7 +193,10 @@ def _help(store: Store) -> str:
 def converse(
     store: Store, command: Sequence[str], console: Console, *, lines: Iterator[str] | None = None
 ) -> int:
-    """One command, or each line that is typed; 1 where the last reply was an error."""
+    """Runs `command`, or else each line of `lines` or of standard input. Returns the exit code.
+
+    The exit code is 1 if the last command failed, except in an interactive session.
+    """
     store.open()
     try:
         if command:
@@ -211,7 +223,7 @@ def converse(
 
 
 def _typed(store: Store) -> Iterator[str]:
-    """Lines with editing and the history of this session; passwords are not kept in it."""
+    """Yields the typed lines, with editing and a session history that leaves out commands with passwords."""
     with contextlib.suppress(ImportError):
         import readline
 
@@ -237,13 +249,14 @@ def _reopen(store: Store, console: Console, *, terminal: bool) -> None:
 
 
 def _turn(store: Store, words: Sequence[bytes], console: Console, *, terminal: bool) -> int:
+    """Runs one command and prints its reply. Returns 1 if it failed, otherwise 0."""
     if words[0].lower() in (b"help", b"?"):
         console.print(_help(store), soft_wrap=True, highlight=False, markup=False)
         return 0
     try:
         if not store.connected:
             _reopen(store, console, terminal=terminal)
-        reply, by = store.ask(words)
+        reply, origin = store.ask(words)
     except NoAnswer as error:
         store.close()
         message = f"(no answer) {error}: it may have happened"
@@ -256,8 +269,8 @@ def _turn(store: Store, words: Sequence[bytes], console: Console, *, terminal: b
         return 1
     if terminal:
         text = Text(escape_controls("\n".join(shown(reply))))
-        if by:
-            text.append(f"   {by}", style="dim")
+        if origin:
+            text.append(f"   {origin}", style="dim")
         console.print(text, soft_wrap=True, highlight=False)
     else:
         for line in plain(reply):
@@ -267,7 +280,7 @@ def _turn(store: Store, words: Sequence[bytes], console: Console, *, terminal: b
 
 
 def shown(reply: Any, indent: str = "") -> list[str]:
-    """The lines of a reply as redis-cli shows them to a person."""
+    """Formats a reply as redis-cli does for a terminal, and returns its lines."""
     if reply is None:
         return ["(nil)"]
     if isinstance(reply, hiredis.ReplyError):
@@ -282,23 +295,23 @@ def shown(reply: Any, indent: str = "") -> list[str]:
     if isinstance(reply, str):
         return [reply]
     if isinstance(reply, dict):
-        reply = [part for pair in reply.items() for part in pair]
+        reply = list(chain.from_iterable(reply.items()))
     if not reply:
         return ["(empty array)"]
     lines = []
     width = len(str(len(reply)))
-    for number, item in enumerate(reply, start=1):
-        first, *more = shown(item, indent + " " * (width + 2))
+    for number, element in enumerate(reply, start=1):
+        first, *more = shown(element, indent + " " * (width + 2))
         lines.append(f"{indent if number > 1 else ''}{number:>{width}}) {first}")
         lines += more
     return lines
 
 
 def plain(reply: Any) -> Iterator[str]:
-    """The lines of a reply for another program."""
+    """Yields the lines of a reply without decoration, for another program."""
     if isinstance(reply, list):
-        for item in reply:
-            yield from plain(item)
+        for element in reply:
+            yield from plain(element)
     elif isinstance(reply, bytes):
         yield reply.decode("utf-8", "replace")
     else:

@@ -1,4 +1,4 @@
-"""`faultlab sim`: its arguments. What it does is in campaigns.py, imported only when it is asked for."""
+"""The arguments of `faultlab sim`. The work is done in campaigns.py, which is imported on demand."""
 
 # Imports inside functions are deferred to keep start-up fast.
 
@@ -25,7 +25,7 @@ _OF_CAMPAIGNS = {
     "all_marks": "--all-marks",
     "json_file": "--json",
 }
-"""Options that mean something for many seeds alone, by the names of their parameters."""
+"""The options that only apply when many seeds are run, by the names of their parameters."""
 
 MOST_JOBS = 61 if sys.platform == "win32" else 256
 """The maximum number of processes that Python can wait for on Windows."""
@@ -111,8 +111,8 @@ def simulate(
     if case is not None:
         raise typer.Exit(campaigns.replay_file(console, simulation, case, folder, shrunk, output))
     if replay is not None:
-        one = simulation.case_of(replay, rule)
-        raise typer.Exit(campaigns.replay(console, simulation.system, one, folder, shrunk, output))
+        seed_case = simulation.case_of(replay, rule)
+        raise typer.Exit(campaigns.replay(console, simulation.system, seed_case, folder, shrunk, output))
     if json_file is not None:
         check_file(json_file)
     campaign = campaigns.Campaign(
@@ -142,7 +142,7 @@ for _system, _what in {
 
 
 def _refuse(context: typer.Context, options: dict[str, str], why: str) -> None:
-    """Raises CliError where one of the options was given: it would do nothing."""
+    """Raises CliError if one of the options was given, because it would have no effect."""
     given = []
     for name, option in options.items():
         source = context.get_parameter_source(name)

@@ -16,12 +16,14 @@ if TYPE_CHECKING:
     from faultlab.systems.raft.storage.inspection import WalReport
 
 EXIT_CODES = {"ok": 0, "torn": 1, "damaged": 65}
-"""The exit codes of `verify`; 65 is what the member itself ends with (EXIT_DATA), and 2 stays with wrong
-arguments."""
+"""The exit codes of `verify`.
+
+65 is the code with which the member itself ends (EXIT_DATA), and 2 is reserved for wrong arguments.
+"""
 EXIT_NOTHING_THERE = 66
-"""EX_NOINPUT of sysexits.h: no verdict, for there is no log."""
+"""EX_NOINPUT of sysexits.h: there is no log to judge."""
 EXIT_TRY_AGAIN = 75
-"""EX_TEMPFAIL of sysexits.h: no verdict, for the member changed the log during every read."""
+"""EX_TEMPFAIL of sysexits.h: the log cannot be judged, because the member changed it during every read."""
 
 app = typer.Typer(
     help="Inspect a Raft member's log on disk. Read-only, so it is safe while the member is running.",
@@ -86,7 +88,10 @@ def _read_reports(directory: Path, groups: int) -> "list[WalReport]":
 
     files = RealFiles()
     try:
-        return [inspect_directory(files, found, groups) for found in member_directories(files, directory)]
+        return [
+            inspect_directory(files, member_directory, groups)
+            for member_directory in member_directories(files, directory)
+        ]
     except NothingHere as error:
         raise CliError(str(error), EXIT_NOTHING_THERE) from error
     except KeepsChanging as error:
@@ -100,18 +105,18 @@ def _read_reports(directory: Path, groups: int) -> "list[WalReport]":
 
 
 def _named(value: Any) -> Any:
-    """Converts structs and named tuples to objects: those that members exchange would be bare arrays."""
+    """Converts structs and named tuples to dicts. Those that members exchange would encode as bare arrays."""
     import msgspec
 
     if isinstance(value, msgspec.Struct):
         fields = msgspec.structs.fields(value)
         return {_camel(field.name): _named(getattr(value, field.name)) for field in fields}
     if isinstance(value, tuple) and hasattr(value, "_asdict"):
-        return {_camel(name): each for name, each in value._asdict().items()}
+        return {_camel(name): field_value for name, field_value in value._asdict().items()}
     if isinstance(value, (list, tuple)):
-        return [_named(each) for each in value]
+        return [_named(element) for element in value]
     if isinstance(value, dict):
-        return {key: _named(each) for key, each in value.items()}
+        return {key: _named(element) for key, element in value.items()}
     return value
 
 

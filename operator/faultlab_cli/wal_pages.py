@@ -13,13 +13,13 @@ _STYLES = {"ok": "green", "torn": "yellow", "damaged": "bold red"}
 
 
 def verdict(report: WalReport) -> Text:
-    """One line: the directory, the state, what it means."""
+    """Returns one line with the directory, the log's state, and what that means."""
     state, rest = report.verdict()
     return Text(f"{report.directory}: ").append(state, style=_STYLES[report.state]).append(rest)
 
 
 def print_page(console: Console, report: WalReport) -> None:
-    """Everything that `faultlab wal inspect` prints for one id."""
+    """Prints everything that `faultlab wal inspect` shows for one id."""
     console.print(verdict(report), soft_wrap=True)
     facts = Table.grid(padding=(0, 2))
     for name, value in _facts(report):
@@ -27,29 +27,31 @@ def print_page(console: Console, report: WalReport) -> None:
     _print_unfolded(console, facts)
     if report.snapshots:
         snapshots = _table("Snapshots", "file", "index>", "term>", "bytes>", "checksum", "state")
-        for each in report.snapshots:
-            state = Text(each.damage, style="bold red") if each.damage else Text("ok", style="green")
-            size = f"{each.bytes:,}"
-            snapshots.add_row(each.file, str(each.index), str(each.term), size, each.checksum, state)
+        for snapshot in report.snapshots:
+            state = Text(snapshot.damage, style="bold red") if snapshot.damage else Text("ok", style="green")
+            size = f"{snapshot.bytes:,}"
+            snapshots.add_row(
+                snapshot.file, str(snapshot.index), str(snapshot.term), size, snapshot.checksum, state
+            )
         _print_unfolded(console, snapshots)
     if report.segments:
         segments = _table("Segments", "file", "bytes used>", "of>", "groups>", "entries>", "terms>")
-        for held in report.segments:
-            used, total = f"{held.bytes_used:,}", f"{held.bytes_total:,}"
-            ranges = (_range(each) for each in (held.groups, held.entries, held.terms))
-            segments.add_row(held.file, used, total, *ranges)
+        for segment in report.segments:
+            used, total = f"{segment.bytes_used:,}", f"{segment.bytes_total:,}"
+            ranges = (_range(span) for span in (segment.groups, segment.entries, segment.terms))
+            segments.add_row(segment.file, used, total, *ranges)
         _print_unfolded(console, segments)
     if report.last_groups:
         groups = _table("Last groups", "group>", "segment>", "byte>", "bytes>", "entries>", "terms>", "holds")
         for group in report.last_groups:
-            holds = [_state(group.hard_state)] if group.hard_state is not None else []
+            contents = [_state(group.hard_state)] if group.hard_state is not None else []
             if group.reset_to is not None:
-                holds.append(f"restarts after snapshot {group.reset_to}")
+                contents.append(f"restarts after snapshot {group.reset_to}")
             groups.add_row(
                 *map(str, (group.number, group.segment, group.offset, group.bytes)),
                 _range(group.entries),
                 _range(group.terms),
-                ", ".join(holds),
+                ", ".join(contents),
             )
         _print_unfolded(console, groups)
 
@@ -79,6 +81,7 @@ def _print_unfolded(console: Console, table: Table) -> None:
 
 
 def _table(title: str, *columns: str) -> Table:
+    """Creates an empty table. A column whose name ends with `>` is right-aligned."""
     table = Table(title=title, title_justify="left", title_style="bold")
     for column in columns:
         right = column.endswith(">")

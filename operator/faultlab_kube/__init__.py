@@ -1,4 +1,4 @@
-"""Resolves the Kubernetes API server and credentials: one answer for the command line and the operator.
+"""Finds the Kubernetes API server and its credentials, in the same way for the command line and the operator.
 
 Only `remote` imports an HTTP client, so small commands start fast.
 """

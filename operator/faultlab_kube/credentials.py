@@ -1,7 +1,7 @@
 """Resolves a kubeconfig's cluster and user: trusted CAs, client certificate and renewable credential.
 
-The `kubernetes` package would do it. Its import alone takes three times what a small command may, and of a
-credentials plugin that fails it tells nobody but its log.
+The `kubernetes` package could do that. But its import alone takes three times as long as a small command may,
+and it reports a failing credentials plugin only to its log.
 """
 
 import base64
@@ -27,14 +27,17 @@ Document = dict[str, Any]
 
 @dataclass(frozen=True)
 class Credential:
-    """What a request is sent with. Empty for an anonymous user, and for the kubeconfig's own certificate."""
+    """The credential of a request.
+
+    It is empty for an anonymous user, and for the kubeconfig's own certificate.
+    """
 
     header: str | None = field(default=None, repr=False)
     """The value of the `Authorization` header."""
     certificate: str | None = field(default=None, repr=False)
     """A plugin's client certificate, which has been loaded into the TLS context."""
     expires: float = field(default=math.inf, compare=False)
-    """Unix time."""
+    """When the credential expires, in Unix time."""
 
     @property
     def headers(self) -> dict[str, str]:
@@ -51,27 +54,28 @@ class Authorization:
     """Supplies the credential, and renews it once it has expired or was refused, as client-go does."""
 
     def __init__(self, ask: Callable[[], Credential], known: Credential | None = None) -> None:
-        """`ask` returns an empty credential if there is none, or no newer one."""
+        """`fetch` returns an empty credential if there is none, or no newer one."""
         self._ask = ask
         self._known = known
         self._one_asks = threading.Lock()
 
     def cached(self) -> Credential | None:
         """Returns the credential without waiting; None if it has to be fetched first."""
-        known = self._known
-        return known if known is not None and time.time() < known.expires else None
+        current = self._known
+        return current if current is not None and time.time() < current.expires else None
 
     def __call__(self, refused: Credential | None = None) -> Credential:
-        """Returns the credential. `refused` is one that the server did not take; it comes back if there is no
-        newer one yet.
+        """Returns the credential, and fetches a new one if it has expired or was refused.
 
-        May take as long as a plugin does, of which one runs at a time. Raises CredentialsError.
+        `refused` is a credential that the server rejected; it is returned again if there is no newer one yet.
+        The call may take as long as a plugin does, and only one plugin runs at a time. Raises
+        CredentialsError.
         """
-        if (known := self.cached()) and known != refused:
-            return known  # do not wait for a refresh that another caller has started
+        if (current := self.cached()) and current != refused:
+            return current  # do not wait for a refresh that another caller has started
         with self._one_asks:
-            if (known := self.cached()) and known != refused:
-                return known
+            if (current := self.cached()) and current != refused:
+                return current
             newer = self._ask()
             if self._known is None or newer != Credential():
                 self._known = newer
@@ -84,17 +88,19 @@ def authorization(
     context: ssl.SSLContext | None = None,
     cluster: Document | None = None,
 ) -> Authorization:
-    """Selects a kubeconfig user's credentials in kubectl's order of precedence. `now` reads the same user
-    again. `context` gets the certificate that a plugin may give instead of a token; `cluster` is for a plugin
-    with `provideClusterInfo`. Raises CredentialsError."""
+    """Selects a kubeconfig user's credentials in kubectl's order of precedence. Raises CredentialsError.
+
+    `reread_user` reads the same user from the kubeconfig again. `context` gets the certificate that a plugin
+    may return instead of a token; `cluster` is for a plugin with `provideClusterInfo`.
+    """
     if file := user.get("tokenFile"):
         return Authorization(lambda: Credential(_bearer(_from_file(Path(file)))))
     if token := user.get("token"):
         return Authorization(
             lambda: Credential(_bearer(now().get("token") or "")), Credential(_bearer(token))
         )
-    if described := user.get("exec"):
-        return Authorization(lambda: _from_plugin(described, cluster or {}, context))
+    if plugin := user.get("exec"):
+        return Authorization(lambda: _from_plugin(plugin, cluster or {}, context))
     if user.get("username") and user.get("password"):
         pair = f"{user['username']}:{user['password']}".encode()
         return Authorization(lambda: Credential(f"Basic {base64.b64encode(pair).decode()}"))
@@ -137,13 +143,13 @@ def _expiration(command: str, timestamp: object) -> float:
     if timestamp is None:
         return math.inf
     with suppress(ValueError):
-        if isinstance(timestamp, str) and (moment := datetime.fromisoformat(timestamp)).tzinfo:
-            return math.inf if moment.year == 1 else moment.timestamp()
+        if isinstance(timestamp, str) and (expires_at := datetime.fromisoformat(timestamp)).tzinfo:
+            return math.inf if expires_at.year == 1 else expires_at.timestamp()
     raise CredentialsError(f"{command} returned an expirationTimestamp that is not like 2030-01-31T12:00:00Z")
 
 
 def impersonation(user: Document) -> list[tuple[str, str]]:
-    """The headers for `as`, `as-uid`, `as-groups` and `as-user-extra`; a name may repeat.
+    """Returns the headers for `as`, `as-uid`, `as-groups` and `as-user-extra`; a name may repeat.
 
     Every request needs them, or it has the rights of the account behind the context. Raises CredentialsError.
     """
@@ -211,8 +217,11 @@ def _trust(cluster: Document, default: Callable[[], ssl.SSLContext]) -> ssl.SSLC
 def encryption(
     cluster: Document, user: Document, trusting: Callable[[], ssl.SSLContext] = ssl.create_default_context
 ) -> ssl.SSLContext:
-    """The TLS settings of a context, with its client certificate. `trusting` supplies the authorities if the
-    cluster names none. Raises OSError or ValueError for an unusable certificate."""
+    """Creates the TLS context for a kubeconfig's cluster and user, with the client certificate.
+
+    `create_default` supplies the authorities if the cluster names none. Raises OSError or ValueError for an
+    unusable certificate.
+    """
     try:
         context = _trust(cluster, trusting)
     except (OSError, ValueError) as error:
@@ -228,7 +237,7 @@ def encryption(
 
 
 def _load(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
-    """OpenSSL reads them from files alone."""
+    """Loads a client certificate and its key through a temporary file, because OpenSSL only reads files."""
     with tempfile.NamedTemporaryFile() as pair:
         pair.write(key + b"\n" + certificate)
         pair.flush()

@@ -1,5 +1,8 @@
-"""Reads kubeconfigs as kubectl does: KUBECONFIG with several files, paths that are
-relative to their file, `proxy-url`, and errors that say what to do."""
+"""Reads kubeconfigs as kubectl does.
+
+It supports KUBECONFIG with several files, paths that are relative to their file, and `proxy-url`. Its errors
+say what to do.
+"""
 
 import os
 import re
@@ -31,41 +34,45 @@ class KubeconfigError(Exception):
 
 @dataclass(frozen=True)
 class Chosen:
-    """One context, with what it names. `cluster` and `user` are as they are written."""
+    """A kubeconfig context, with the entries of its cluster and its user as they are written."""
 
     name: str
     namespace: str
     cluster: Document
     user: Document
     user_now: Callable[[], Document]
-    """Reads the user again, as what made its token may have written a newer one. Empty where that cannot be
-    read, as while it is written."""
+    """Reads the user's entry again, because whatever made its token may have written a newer one.
+
+    It returns an empty dict if the kubeconfig cannot be read, as while it is being written.
+    """
 
 
 class Configured:
-    """The contexts of the kubeconfig files that are in force. Raises KubeconfigError where there are none."""
+    """The merged kubeconfig files that are in effect. Raises KubeconfigError if there are none."""
 
     def __init__(self, file: Path | None = None, environ: Mapping[str, str] = os.environ) -> None:
         self._given = file, environ
         self._source, document = _read(file, environ)
         self._current = document["current-context"]
-        self._contexts, self._clusters, self._users = (
-            {each.get("name") or "": each.get(kind) or {} for each in document[f"{kind}s"]}
-            for kind in ("context", "cluster", "user")
-        )
+        self._contexts = _index_by_name(document, "context")
+        self._clusters = _index_by_name(document, "cluster")
+        self._users = _index_by_name(document, "user")
 
     def context(self, name: str | None) -> Chosen:
-        """The context of this name (default: the current one); KubeconfigError names those there are."""
-        wanted = name or self._current
+        """Returns the context of this name (default: the current one).
+
+        Raises KubeconfigError if it is unusable.
+        """
+        selected = name or self._current
         known = ", ".join(sorted(self._contexts)) or "none"
-        if not wanted:
+        if not selected:
             raise KubeconfigError(
                 f"{self._source} has no current context: choose one with --context or "
                 f"`kubectl config use-context NAME`; it has {known}"
             )
-        if wanted not in self._contexts:
-            raise KubeconfigError(f"{self._source} has no context {wanted!r}; it has {known}")
-        context = self._contexts[wanted]
+        if selected not in self._contexts:
+            raise KubeconfigError(f"{self._source} has no context {selected!r}; it has {known}")
+        context = self._contexts[selected]
         try:
             schema.check_types(context, schema.CONTEXT)
             cluster = _entry(self._clusters, "cluster", context.get("cluster") or "")
@@ -73,8 +80,9 @@ class Configured:
             _check_cluster(cluster)
             _check_user(user)
         except ValueError as error:
-            raise KubeconfigError(f"{self._source}: context {wanted}: {error}") from error
-        return Chosen(wanted, context.get("namespace") or "", cluster, user, lambda: self._user_now(wanted))
+            raise KubeconfigError(f"{self._source}: context {selected}: {error}") from error
+        namespace = context.get("namespace") or ""
+        return Chosen(selected, namespace, cluster, user, lambda: self._user_now(selected))
 
     def _user_now(self, context: str) -> Document:
         try:
@@ -100,23 +108,28 @@ def service_account(environ: Mapping[str, str], files: Path = SERVICE_ACCOUNT) -
     )
 
 
+def _index_by_name(document: Document, kind: str) -> dict[str, Document]:
+    """Returns the kubeconfig's contexts, clusters or users by their names."""
+    return {entry.get("name") or "": entry.get(kind) or {} for entry in document[f"{kind}s"]}
+
+
 def _read(file: Path | None, environ: Mapping[str, str]) -> tuple[str, Document]:
     """Returns a description of the configuration's source, and the merged files."""
     listed = [Path(name) for name in environ.get("KUBECONFIG", "").split(os.pathsep) if name]
     files = [file] if file else listed or [DEFAULT_FILE.expanduser()]
-    there = [each for each in files if each.expanduser().is_file()]
-    if not there:
-        names = ", ".join(str(each) for each in files)
+    existing = [path for path in files if path.expanduser().is_file()]
+    if not existing:
+        names = ", ".join(str(path) for path in files)
         raise KubeconfigError(
             f"there is no kubeconfig at {names}; `make kind-up` creates a cluster and its context"
         )
     merged: Document = {"clusters": [], "users": [], "contexts": [], "current-context": ""}
-    for each in there:
-        document = _document(each.expanduser())
+    for path in existing:
+        document = _document(path.expanduser())
         for kind in _PATHS:
-            merged[f"{kind}s"] += _new(kind, merged[f"{kind}s"], document.get(f"{kind}s") or [], each)
+            merged[f"{kind}s"] += _new(kind, merged[f"{kind}s"], document.get(f"{kind}s") or [], path)
         merged["current-context"] = merged["current-context"] or document.get("current-context") or ""
-    return ", ".join(str(each) for each in there), merged
+    return ", ".join(str(path) for path in existing), merged
 
 
 def _document(file: Path) -> Document:
@@ -131,7 +144,9 @@ def _document(file: Path) -> Document:
 
 
 def _new(kind: str, known: list[Document], entries: list[Document], file: Path) -> list[Document]:
-    """The entries whose names are not known yet (the first file wins), with absolute paths."""
+    """Returns the entries whose names are not known yet (the first file wins), with their paths made
+    absolute.
+    """
     taken = {entry.get("name") for entry in known}
     folder = file.expanduser().absolute().parent
     fresh = [entry for entry in entries if entry.get("name") not in taken]

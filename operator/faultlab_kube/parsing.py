@@ -1,6 +1,6 @@
 """Parses the YAML and JSON that users write: manifests, kubeconfigs and `--set` values.
 
-The result holds only JSON's types, so it can be sent to an API server as it is. As for kubectl, dates and
+The result contains only JSON's types, so it can be sent to an API server as it is. As for kubectl, dates and
 times are text, and so are all keys. Anything else raises InputError. docs/limits.md lists the limits.
 """
 
@@ -18,7 +18,7 @@ from faultlab_kube.errors import InputError, UnknownTag
 
 MAX_BYTES: Final = 8 * 2**20
 MAX_VALUES: Final = 200_000
-"""Keys, scalars, lists and mappings in one input, with aliases expanded."""
+"""The limit on keys, scalars, lists and mappings in one input, with aliases expanded."""
 MAX_DEPTH: Final = 100
 
 _TOO_LARGE: Final = f"more than {MAX_BYTES >> 20} MiB"
@@ -39,17 +39,17 @@ _NOT_SPACE: Final = re.compile(r"\S")
 
 
 def read_file(path: Path) -> list[Any]:
-    """The documents of a file."""
+    """Returns the YAML or JSON documents of a file. Raises InputError."""
     return parse(read_text(path), str(path))
 
 
 def read_stream(stream: BinaryIO, source: str) -> list[Any]:
-    """The documents of a stream. `source` names it in errors."""
+    """Returns the YAML or JSON documents of a stream. `source` names the stream in errors."""
     return parse(decode(stream, source), source)
 
 
 def read_text(path: Path) -> str:
-    """The text of a file, within the limit on its size."""
+    """Returns the text of a file. Raises InputError if it is unreadable or too large."""
     try:
         with path.open("rb") as stream:
             return decode(stream, str(path))
@@ -58,7 +58,7 @@ def read_text(path: Path) -> str:
 
 
 def decode(stream: BinaryIO, source: str) -> str:
-    """The text of a stream in UTF-8 or, as PowerShell writes it, UTF-16."""
+    """Returns the text of a stream in UTF-8 or, as PowerShell writes it, UTF-16."""
     content = stream.read(MAX_BYTES + 1)
     if len(content) > MAX_BYTES:
         raise InputError(f"{source}: {_TOO_LARGE}; split it into several files")
@@ -71,7 +71,10 @@ def decode(stream: BinaryIO, source: str) -> str:
 
 
 def parse(text: str, source: str) -> list[Any]:
-    """The documents of a text, without the empty ones."""
+    """Returns the YAML or JSON documents of a text, without the empty ones.
+
+    `source` names the text in errors.
+    """
     text = text.lstrip("\ufeff")
     documents = _parse_json(text, source) or _parse_yaml(text, source)
     converter = _JsonConverter(source)
@@ -79,9 +82,9 @@ def parse(text: str, source: str) -> list[Any]:
 
 
 def compose(text: str) -> list[yaml.Node]:
-    """The syntax trees of the documents that `parse` returned for this text, which know their lines.
+    """Returns the syntax trees, with line numbers, of the documents that `parse` returns for this text.
 
-    Empty for JSON that is not also YAML.
+    The list is empty for JSON that is not also YAML.
     """
     text = text.lstrip("\ufeff")
     try:
@@ -93,7 +96,7 @@ def compose(text: str) -> list[yaml.Node]:
 
 
 def parse_value(text: str, source: str) -> Any:
-    """The only document of a text; None if it is empty."""
+    """Returns the only document of a text, or None if the text is empty."""
     documents = parse(text, source)
     if len(documents) > 1:
         raise InputError(f"{source}: expected one YAML document, found {len(documents)}")
@@ -101,7 +104,7 @@ def parse_value(text: str, source: str) -> Any:
 
 
 def _parse_json(text: str, source: str) -> list[Any]:
-    """A series of JSON objects, as jq prints them; empty for any other text.
+    """Parses a series of JSON objects, as jq prints them. Returns an empty list for any other text.
 
     YAML 1.1 is not quite a superset of JSON: it takes 1e3 for text and rejects surrogate pairs.
     """
@@ -156,9 +159,9 @@ for _tag in ("int", "float", "bool"):
 
 
 def _parse_yaml(text: str, source: str) -> list[Any]:
-    if found := yaml.reader.Reader.NON_PRINTABLE.search(text):
-        line = text.count("\n", 0, found.start()) + 1
-        raise InputError(f"{source} is not YAML: line {line}: character U+{ord(found[0]):04X} is not allowed")
+    if match := yaml.reader.Reader.NON_PRINTABLE.search(text):
+        line = text.count("\n", 0, match.start()) + 1
+        raise InputError(f"{source} is not YAML: line {line}: character U+{ord(match[0]):04X} is not allowed")
     try:
         _check_expansion(text, source)
         return list(yaml.load_all(text, _Loader))
@@ -194,8 +197,11 @@ class _Size:
 
 
 def _check_expansion(text: str, source: str) -> None:
-    """Measures the documents from the parser's events, before anything is built: a few lines of aliases can
-    expand to gigabytes, and deep nesting overflows the C stack."""
+    """Raises InputError if the documents would exceed a limit once their aliases are expanded.
+
+    It measures them from the parser's events, before anything is built: a few lines of aliases can expand to
+    gigabytes, and deep nesting overflows the C stack.
+    """
     values = characters = 0
     anchors: dict[str | None, _Size] = {}
     parents: list[tuple[str | None, _Size]] = []
@@ -229,7 +235,7 @@ def _check_expansion(text: str, source: str) -> None:
 
 
 class _JsonConverter:
-    """Copies parsed values into JSON's types. No two places of the copy share an object, as aliases do."""
+    """Copies parsed values into JSON's types. Unlike with aliases, no object occurs twice in the copy."""
 
     def __init__(self, source: str) -> None:
         self._source = source
@@ -249,7 +255,7 @@ class _JsonConverter:
         if isinstance(value, bytes):  # !!binary
             value = value.decode(errors="surrogateescape")
         if problem := _scalar_problem(value):
-            field = "".join(f"[{part}]" if isinstance(part, int) else f".{part[:64]}" for part in path)
+            field = "".join(f"[{step}]" if isinstance(step, int) else f".{step[:64]}" for step in path)
             raise InputError(f"{self._source}: {field.removeprefix('.') or 'the value'} {problem}")
         return value
 

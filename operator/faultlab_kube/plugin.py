@@ -28,9 +28,9 @@ _CLUSTER_FIELDS: Final = (
 
 
 def run_plugin(config: Document, cluster: Document) -> bytes:
-    """The plugin's standard output. There is no timeout: it may be waiting for the user to log in.
+    """Runs the plugin and returns its standard output. Raises CredentialsError if it cannot start or fails.
 
-    Raises CredentialsError if it cannot be started or fails.
+    There is no timeout, because the plugin may be waiting for the user to log in.
     """
     command = config["command"]
     spec: Document = {"interactive": _is_interactive(config)}
@@ -38,7 +38,7 @@ def run_plugin(config: Document, cluster: Document) -> bytes:
         spec["cluster"] = _cluster_info(cluster)
     version = config.get("apiVersion") or "client.authentication.k8s.io/v1"
     request = json.dumps({"apiVersion": version, "kind": "ExecCredential", "spec": spec})
-    variables = {each["name"]: each.get("value") or "" for each in config.get("env") or []}
+    variables = {variable["name"]: variable.get("value") or "" for variable in config.get("env") or []}
     try:
         return _run(
             [command, *(config.get("args") or [])],
@@ -68,23 +68,23 @@ def _cluster_info(cluster: Document) -> Document:
             info["certificate-authority-data"] = base64.b64encode(Path(file).read_bytes()).decode()
         except OSError as error:
             raise CredentialsError(f"{file}: {error.strerror}") from error
-    extensions = {each.get("name"): each.get("extension") for each in cluster.get("extensions") or ()}
+    extensions = {entry.get("name"): entry.get("extension") for entry in cluster.get("extensions") or ()}
     return {**info, "config": extensions.get(_EXTENSION)}
 
 
 def _run(command: list[str], environment: dict[str, str], *, interactive: bool) -> bytes:
     tail = bytearray()
-    reading, writing = os.pipe()
-    relay = threading.Thread(target=_relay, args=(reading, tail), name="plugin-stderr", daemon=True)
+    read_end, write_end = os.pipe()
+    relay = threading.Thread(target=_relay, args=(read_end, tail), name="plugin-stderr", daemon=True)
     relay.start()
     try:
         # Piped input is meant for us (`apply -f -`), so the plugin must not consume it.
         stdin = None if interactive else subprocess.DEVNULL
         plugin = subprocess.Popen(
-            command, env=environment, stdin=stdin, stdout=subprocess.PIPE, stderr=writing
+            command, env=environment, stdin=stdin, stdout=subprocess.PIPE, stderr=write_end
         )
     finally:
-        os.close(writing)
+        os.close(write_end)
     with plugin:
         assert plugin.stdout is not None
         try:
@@ -103,7 +103,10 @@ def _run(command: list[str], environment: dict[str, str], *, interactive: bool) 
 
 
 def _relay(descriptor: int, tail: bytearray) -> None:
-    """Passes standard error on as it arrives: a login URL or prompt is needed while the plugin waits."""
+    """Copies the plugin's standard error to ours as it arrives, and keeps its last bytes in `tail`.
+
+    The user needs a login URL or a prompt while the plugin waits.
+    """
     with open(descriptor, "rb", buffering=0) as stream:
         while chunk := stream.read(4096):
             tail[:] = (tail + chunk)[-_QUOTED_BYTES:]

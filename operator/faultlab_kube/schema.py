@@ -60,10 +60,10 @@ def check_types(value: Any, schema: Any, path: str = "") -> None:
     if not isinstance(value, expected):
         raise ValueError(f"{path or 'its content'} must be {_TYPE_NAMES[expected]}")
     if isinstance(value, list):
-        for index, item in enumerate(value):
-            check_types(item, schema[0], f"{path}[{index}]")
+        for index, element in enumerate(value):
+            check_types(element, schema[0], f"{path}[{index}]")
     elif isinstance(value, dict):
-        for key, item in value.items():
+        for key, field_value in value.items():
             inner = schema.get(key, schema.get(_ANY_KEY))
-            if inner is not None and item is not None:
-                check_types(item, inner, f"{path}.{key}" if path else key)
+            if inner is not None and field_value is not None:
+                check_types(field_value, inner, f"{path}.{key}" if path else key)

@@ -17,8 +17,10 @@ def path(
     name: str | None = None,
     subresource: str | None = None,
 ) -> str:
-    """Builds the path of a collection, object or subresource. `api_version` as in manifests: `v1`,
-    `apps/v1`."""
+    """Builds the path of a collection, object or subresource.
+
+    `api_version` is as in manifests, such as `v1` or `apps/v1`.
+    """
     parts = ["/apis" if "/" in api_version else "/api", api_version]
     if namespace:
         parts += ["namespaces", namespace]
@@ -28,8 +30,10 @@ def path(
 
 
 def deletion(uid: str | None = None, grace_seconds: int | None = None) -> Document:
-    """The body that deletes an object, and its children in the background. Where a uid is named, only the
-    object that has it."""
+    """Returns the request body that deletes an object, and its children in the background.
+
+    With `uid`, only the object that has this uid is deleted.
+    """
     options: Document = {"apiVersion": "v1", "kind": "DeleteOptions", "propagationPolicy": "Background"}
     if uid is not None:
         options["preconditions"] = {"uid": uid}
@@ -39,8 +43,10 @@ def deletion(uid: str | None = None, grace_seconds: int | None = None) -> Docume
 
 
 def refusal(body: str) -> Document:
-    """The Status document that a server refuses with. Has but a message where the answer is no such document,
-    as from a proxy or from a pod behind one."""
+    """Parses the Status document in the body of an error response.
+
+    If the body is not JSON, as from a proxy or from a pod behind one, the result only has a message.
+    """
     try:
         document = json.loads(body)
     except ValueError:

@@ -22,22 +22,22 @@ _OTHER_CLUSTERS = ("KUBERNETES_SERVICE_", "KUBERNETES_MASTER", "HELM_KUBE", "HEL
 
 @contextmanager
 def redirected(kubeconfig: Path) -> Iterator[None]:
-    """For the time of the block, whoever loads the default configuration gets this one."""
-    users_own = os.environ.get("KUBECONFIG", "~/.kube/config")
-    before = {slot: getattr(*slot) for slot in _remembered()}
+    """Makes every client that loads the default configuration get this kubeconfig, during the block."""
+    user_kubeconfig = os.environ.get("KUBECONFIG", "~/.kube/config")
+    saved = {slot: getattr(*slot) for slot in _remembered()}
     _warn_of_earlier_logins()
     with pytest.MonkeyPatch.context() as patch:
         _redirect_environment(patch, kubeconfig)
         try:
-            for holder, name in before:
-                setattr(holder, name, str(kubeconfig) if name == _LOCATION else None)
+            for owner, name in saved:
+                setattr(owner, name, str(kubeconfig) if name == _LOCATION else None)
             if library := sys.modules.get("kubernetes.config"):
                 library.load_kube_config(str(kubeconfig))  # For code that has logged in at import.
             yield
         finally:
             # Libraries that were imported meanwhile must forget this world as well.
-            for holder, name in _remembered():
-                setattr(holder, name, before.get((holder, name), users_own if name == _LOCATION else None))
+            for owner, name in _remembered():
+                setattr(owner, name, saved.get((owner, name), user_kubeconfig if name == _LOCATION else None))
 
 
 def _redirect_environment(patch: pytest.MonkeyPatch, kubeconfig: Path) -> None:
@@ -52,23 +52,23 @@ def _redirect_environment(patch: pytest.MonkeyPatch, kubeconfig: Path) -> None:
 
 
 def _remembered() -> Iterator[tuple[Any, str]]:
-    """The attributes in which imported client libraries remember a cluster."""
+    """Yields each attribute in which a client library remembers a cluster, as an object and a name."""
     for library in _LIBRARIES:
-        for module, holder, name in (
+        for module, class_name, name in (
             ("config", None, _LOCATION),
             ("config.kube_config", None, _LOCATION),
             ("client.configuration", "Configuration", "_default"),
             ("client.api_client", "ApiClient", "_default"),
         ):
-            found = sys.modules.get(f"{library}.{module}")
-            found = getattr(found, holder, None) if holder else found
-            if hasattr(found, name):
-                yield found, name
+            owner = sys.modules.get(f"{library}.{module}")
+            owner = getattr(owner, class_name, None) if class_name else owner
+            if hasattr(owner, name):
+                yield owner, name
 
 
 def _warn_of_earlier_logins() -> None:
-    for holder, name in _remembered():
-        host = getattr(getattr(holder, name), "host", "http://localhost")
+    for owner, name in _remembered():
+        host = getattr(getattr(owner, name), "host", "http://localhost")
         if host != "http://localhost":  # The libraries' placeholder.
             warnings.warn(
                 f"A Kubernetes client library was configured for {host} before this world started. Clients "

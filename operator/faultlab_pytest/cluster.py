@@ -1,4 +1,4 @@
-"""What a test does to a Kubernetes: apply, get, patch, delete, wait, and reach pods.
+"""Lets a test act on a Kubernetes cluster: apply, get, patch, delete, wait, and reach pods.
 
 Objects are plain dicts, and are named as for kubectl: `deployment/web`.
 """
@@ -30,12 +30,16 @@ def locate(path: str | Path | None, beside: Path) -> Path | None:
     """Resolves a relative path beside the test's file if it exists there, else in the working directory."""
     if path is None:
         return None
-    given = Path(path).expanduser()
-    return beside / given if (beside / given).exists() else given
+    expanded = Path(path).expanduser()
+    return beside / expanded if (beside / expanded).exists() else expanded
 
 
 class Cluster:
-    """Every method takes `namespace`, by default this object's, and raises FaultlabError if refused."""
+    """A Kubernetes cluster as a test uses it.
+
+    Every method takes a `namespace`, by default this object's, and raises FaultlabError if the server
+    refuses. Relative paths are looked up in the folder `beside` before the working directory.
+    """
 
     def __init__(self, kube: Kube, beside: Path) -> None:
         self._kube = kube
@@ -44,12 +48,12 @@ class Cluster:
         logging.getLogger("httpx").addFilter(self._is_not_ours)
 
     def close(self) -> None:
-        """Closes the connections; the fixtures do it."""
+        """Closes the connections. The fixtures call this at the end of a test."""
         logging.getLogger("httpx").removeFilter(self._is_not_ours)
         self._kube.close()
 
     def _is_not_ours(self, record: logging.LogRecord) -> bool:
-        """httpx logs every request, and our polling would bury the operator's log in a test's report."""
+        """Filters our own requests out of httpx's log, where polling would bury the operator's log."""
         return not self._server or self._server not in record.getMessage()
 
     def __repr__(self) -> str:
@@ -66,25 +70,28 @@ class Cluster:
         A string is YAML if it has several lines or begins with `{`. A CRD is established before the next
         object is applied.
         """
+        documents: builtins.list[Document] = []
+        for manifest in manifests:
+            documents += self._documents(manifest)
         applied = []
-        for document in [each for manifest in manifests for each in self._documents(manifest)]:
-            made, _ = self._discovering(self._kube.apply, document, namespace)
-            if made["kind"] == "CustomResourceDefinition":
-                made = self.wait(f"customresourcedefinition/{made['metadata']['name']}")
-            applied.append(made)
+        for document in documents:
+            result, _ = self._discovering(self._kube.apply, document, namespace)
+            if result["kind"] == "CustomResourceDefinition":
+                result = self.wait(f"customresourcedefinition/{result['metadata']['name']}")
+            applied.append(result)
         return applied
 
     @plain_errors
     def get(self, name: str, *, namespace: str | None = None) -> Document | None:
-        """The object `KIND/NAME`, or None if there is none."""
+        """Returns the object `KIND/NAME`, or None if there is none."""
         return self._kube.find(self._path(name, namespace))
 
     @plain_errors
     def list(self, kind: str, selector: str = "", *, namespace: str | None = None) -> builtins.list[Document]:
-        """The objects of a kind, optionally those with some labels: `list("pods", "app=web")`."""
+        """Returns the objects of a kind, optionally only those with labels: `list("pods", "app=web")`."""
         resource = self._resource(kind)
-        found = self._kube.get(resource.path(namespace or self.namespace), params={"labelSelector": selector})
-        return [{"apiVersion": resource.api_version, "kind": resource.kind, **it} for it in found["items"]]
+        body = self._kube.get(resource.path(namespace or self.namespace), params={"labelSelector": selector})
+        return [{"apiVersion": resource.api_version, "kind": resource.kind, **obj} for obj in body["items"]]
 
     @plain_errors
     def patch(self, name: str, changes: Mapping[str, Any], *, namespace: str | None = None) -> Document:
@@ -97,13 +104,17 @@ class Cluster:
     def delete(
         self, name: str, *, wait: bool = True, timeout_s: float = TIMEOUT_S, namespace: str | None = None
     ) -> None:
-        """Deletes an object and waits until its finalizers have run. Its children go afterwards."""
+        """Deletes an object and waits until its finalizers have run. Its children are deleted afterwards."""
         path = self._path(name, namespace)
         uid = self._kube.get(path)["metadata"]["uid"]
         self._kube.delete(path)
         if wait:
             self._await(
-                name, "to be deleted", lambda it: not it or it["metadata"]["uid"] != uid, timeout_s, namespace
+                name,
+                "to be deleted",
+                lambda obj: not obj or obj["metadata"]["uid"] != uid,
+                timeout_s,
+                namespace,
             )
 
     @plain_errors
@@ -124,7 +135,7 @@ class Cluster:
         if not (until is None or isinstance(until, str) or callable(until)):
             raise FaultlabError(f"{until!r} is neither a condition nor a function; a time goes in timeout_s=")
 
-        def holds(found: Document | None) -> bool:
+        def is_met(found: Document | None) -> bool:
             if found is None:
                 return False
             if until is None:
@@ -132,16 +143,16 @@ class Cluster:
             return has_condition(found, until) if isinstance(until, str) else bool(until(found))
 
         goal = f"to be {until or 'ready'}" if not callable(until) else "to meet the test's condition"
-        return self._await(name, goal, holds, timeout_s, namespace) or {}
+        return self._await(name, goal, is_met, timeout_s, namespace) or {}
 
     @plain_errors
     def wait_gone(self, name: str, *, timeout_s: float = TIMEOUT_S, namespace: str | None = None) -> None:
         """Waits until there is no such object. Raises WaitFailed."""
-        self._await(name, "to be gone", lambda found: found is None, timeout_s, namespace)
+        self._await(name, "to be gone", lambda obj: obj is None, timeout_s, namespace)
 
     @plain_errors
     def logs(self, pod: str, *, container: str | None = None, namespace: str | None = None) -> str:
-        """What a pod's container has printed."""
+        """Returns what a pod's container has printed."""
         path = self._path(f"pod/{pod.removeprefix('pod/')}", namespace)
         return self._kube.request(
             "GET", f"{path}/log", params={"container": container} if container else {}
@@ -149,7 +160,10 @@ class Cluster:
 
     @contextmanager
     def port_forward(self, pod: str, port: int, *, namespace: str | None = None) -> Iterator[int]:
-        """A port on 127.0.0.1 that leads to the pod's. Pod addresses must not be dialled from outside."""
+        """Yields a port on 127.0.0.1 that leads to the pod's.
+
+        Pod addresses must not be dialled from outside.
+        """
         from faultlab_cli.cluster.remote import Forwarder, api_server  # Imports aiohttp, which is slow.
         from faultlab_kube.remote.client import PodName
 
@@ -180,7 +194,7 @@ class Cluster:
         return documents
 
     def _discovering(self, function: Callable[..., T], *arguments: Any) -> T:
-        """Tries again with fresh discovery, since the test or its operator may have added a CRD."""
+        """Calls the function, and retries with fresh discovery, since the test may have added a CRD."""
         try:
             return function(*arguments)
         except CliError:
@@ -191,10 +205,10 @@ class Cluster:
         return self._discovering(self._kube.resource, kind)
 
     def _path(self, name: str, namespace: str | None) -> str:
-        kind, _, own = name.partition("/")
-        if not kind or not own:
+        kind, _, object_name = name.partition("/")
+        if not kind or not object_name:
             raise FaultlabError(f"{name!r} is not KIND/NAME: write for example deployment/web")
-        return self._resource(kind).path(namespace or self.namespace, own)
+        return self._resource(kind).path(namespace or self.namespace, object_name)
 
     def _await(
         self,
@@ -206,32 +220,34 @@ class Cluster:
     ) -> Document | None:
         path, deadline = self._path(name, namespace), time.monotonic() + timeout_s
         while True:
-            obstacle, found, missing = self._obstacle(), self._kube.find(path), ""
+            obstacle, obj, missing = self._obstacle(), self._kube.find(path), ""
             try:
-                if holds(found):
-                    return found
+                if holds(obj):
+                    return obj
             except LookupError as error:
                 missing = f" (it raised {error!r})"
             if obstacle or time.monotonic() > deadline:
                 waited = "gave up waiting" if obstacle else f"waited {timeout_s:g} s"
                 lines = [f"{waited} for {name} {goal}{missing}", obstacle]
                 raise WaitFailed(
-                    "\n".join(filter(None, [*lines, *self._warnings(namespace), _state(name, found)]))
+                    "\n".join(filter(None, [*lines, *self._warnings(namespace), _state(name, obj)]))
                 )
             time.sleep(_POLL_S)
 
     def _obstacle(self) -> str:
-        """Why further waiting is in vain; empty if nothing says so."""
+        """Returns why further waiting is pointless, or an empty string. Subclasses override this."""
         return ""
 
     def _warnings(self, namespace: str | None) -> Iterator[str]:
-        """The namespace's latest warnings: the cause is often in a child, such as a Deployment's pod."""
+        """Yields the namespace's latest warnings, since the cause is often in a child, such as a pod."""
         with suppress(FaultlabError):
-            events = [it for it in self.list("events", namespace=namespace) if it.get("type") != "Normal"]
+            events = [
+                event for event in self.list("events", namespace=namespace) if event.get("type") != "Normal"
+            ]
             events.sort(key=lambda event: str(event.get("lastTimestamp") or event.get("eventTime")))
             for event in events[-_MAX_WARNINGS:]:
-                about = event.get("involvedObject") or {}
-                name = f"{str(about.get('kind')).lower()}/{about.get('name')}"
+                subject = event.get("involvedObject") or {}
+                name = f"{str(subject.get('kind')).lower()}/{subject.get('name')}"
                 yield f"{event.get('type')} about {name}: {event.get('message')}"
 
 
@@ -240,10 +256,11 @@ def _state(name: str, found: Document | None) -> str:
         return f"{name} does not exist."
     status = dict(found.get("status") or {})
     if isinstance(status.get("conditions"), list):
-        status["conditions"] = [
-            f"{it.get('type')}={it.get('status')} {it.get('message') or it.get('reason') or ''}".strip()
-            for it in status["conditions"]
-        ]
-    shown = {"finalizers": found["metadata"].get("finalizers"), "status": status}
-    shown = {field: value for field, value in shown.items() if value}
-    return to_yaml(shown).rstrip() if shown else f"{name} has no status."
+        lines = []
+        for condition in status["conditions"]:
+            detail = condition.get("message") or condition.get("reason") or ""
+            lines.append(f"{condition.get('type')}={condition.get('status')} {detail}".strip())
+        status["conditions"] = lines
+    fields = {"finalizers": found["metadata"].get("finalizers"), "status": status}
+    fields = {field: value for field, value in fields.items() if value}
+    return to_yaml(fields).rstrip() if fields else f"{name} has no status."

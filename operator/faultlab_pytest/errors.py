@@ -1,4 +1,4 @@
-"""What the fixtures raise."""
+"""The errors that the fixtures raise."""
 
 import functools
 from collections.abc import Callable
@@ -21,7 +21,9 @@ class WaitFailed(AssertionError):
 
 
 def plain_errors(function: Callable[P, R]) -> Callable[P, R]:
-    """Raises the lab's errors as FaultlabError, with a traceback that ends at the test's own line."""
+    """Decorates a function to raise the lab's errors as FaultlabError, with a traceback that ends in the
+    test.
+    """
 
     @functools.wraps(function)
     def call(*arguments: P.args, **options: P.kwargs) -> R:

@@ -1,4 +1,4 @@
-"""The fixture `faultlab`: runs scenarios by the command `faultlab run`, in a process of their own."""
+"""The fixture `faultlab`, which runs each scenario with the command `faultlab run` in a separate process."""
 
 import glob
 import json
@@ -32,7 +32,7 @@ COMMAND = (sys.executable, "-P", "-c", "from faultlab_cli.main import main; main
 """-P keeps the working directory off the path: an operator's project may have an `operator.py` there."""
 WORLDS = ("embedded", "kubernetes", "simulation")
 GRACE_S = 30.0
-"""For an interrupted run to delete its scenario and stop its world."""
+"""The time that an interrupted run gets to delete its scenario and stop its world."""
 _ECHO_S = 0.2
 
 
@@ -97,17 +97,17 @@ class Lab:
         """
         if world not in (None, *WORLDS):
             raise FaultlabError(f"world={world!r} is not one of {', '.join(WORLDS)}")
-        place = replace(self._place, namespace=namespace or self._place.namespace)
+        target = replace(self._place, namespace=namespace or self._place.namespace)
         if world or context or kubeconfig:
-            place = Place(world, context, locate(kubeconfig, self._beside), place.namespace)
-        if place.is_cluster:
+            target = Place(world, context, locate(kubeconfig, self._beside), target.namespace)
+        if target.is_cluster:
             self._take_turn()
-        options = {**vars(place), "seed": seed, "locustfile": locate(locustfile, self._beside)}
+        options = {**vars(target), "seed": seed, "locustfile": locate(locustfile, self._beside)}
         options["client"] = locate(client, self._beside)
         arguments = [f"--{name}={value}" for name, value in options.items() if value is not None]
         arguments += [f"--set={setting}" for setting in _settings(set)]
-        arguments += [f"--include={self._locate_pattern(each)}" for each in _several(include)]
-        arguments += [f"--exclude={each}" for each in _several(exclude)]
+        arguments += [f"--include={self._locate_pattern(pattern)}" for pattern in _several(include)]
+        arguments += [f"--exclude={pattern}" for pattern in _several(exclude)]
         file = self._file_of(scenario, only)
         source = self._source(scenario, only) or ["--", str(file)]
         with self._folder_for(file) as folder:
@@ -122,9 +122,9 @@ class Lab:
     @property
     @plain_errors
     def cluster(self) -> Cluster:
-        """The Kubernetes that `run` uses by default, to deploy what a scenario needs and to look at it.
+        """The Kubernetes that `run` uses by default, to deploy what a scenario needs and to inspect it.
 
-        An embedded world starts at the first use and lasts until the test ends.
+        An embedded world starts on first use and lasts until the test ends.
         """
         if self._cluster is None:
             self._cluster = self._connect(self._place)
@@ -150,13 +150,13 @@ class Lab:
         return self._resources.enter_context(closing(Cluster(kube, self._beside)))
 
     def _locate_pattern(self, pattern: str) -> Path | None:
-        """Like `locate`, for a path that may have wildcards."""
+        """Resolves a path that may have wildcards, like `locate`."""
         if any(glob.iglob(pattern, root_dir=self._beside, recursive=True)):
             return self._beside / pattern
         return locate(pattern, self._beside)
 
     def _take_turn(self) -> None:
-        """Tests on a cluster run one at a time under xdist: one's faults would hit what another judges."""
+        """Waits until no other xdist worker uses the cluster, as one test's faults would disturb another."""
         if self._has_turn or sys.platform == "win32":
             return
         import fcntl
@@ -166,9 +166,10 @@ class Lab:
         self._has_turn = True
 
     def _source(self, scenario: str | Path | Mapping[str, Any], only: str | None) -> list[str]:
-        """The arguments that pick a scenario from the test's own file, whose lines a mistake then names.
+        """Returns the arguments that pick a scenario from the test's own file, so that errors name its lines.
 
-        Empty if `faultlab run --only` would refuse the file, for example because it has other kinds too.
+        The list is empty if `faultlab run --only` would refuse the file, for example because it has other
+        kinds too.
         """
         if only is None or isinstance(scenario, Mapping):
             return []
@@ -179,16 +180,16 @@ class Lab:
         return [f"--only={only}", "--", str(self._locate_scenario(scenario))]
 
     def _locate_scenario(self, scenario: str | Path) -> Path:
-        own = self._beside / scenario
-        return own if own.is_file() else SCENARIOS.file(Path(scenario))
+        local_file = self._beside / scenario
+        return local_file if local_file.is_file() else SCENARIOS.file(Path(scenario))
 
     def _file_of(self, scenario: str | Path | Mapping[str, Any], only: str | None) -> Path:
-        """A file with just the scenario to run."""
+        """Returns a file with only the scenario to run, and writes one if necessary."""
         if isinstance(scenario, Mapping):
             document = dict(scenario)
         else:
             file = self._locate_scenario(scenario)
-            documents = {_name_of(each): each for each in read_documents(file)}
+            documents = {_name_of(manifest): manifest for manifest in read_documents(file)}
             if only is None and len(documents) < 2:
                 return file
             if only not in documents:
@@ -200,7 +201,10 @@ class Lab:
 
     @contextmanager
     def _folder_for(self, scenario: Path) -> Iterator[Path]:
-        """A new folder, even if another worker runs the same scenario; it is removed if it stays empty."""
+        """Yields a new folder, even if another worker runs the same scenario.
+
+        Removes it if it stays empty.
+        """
         name = _as_file_name(scenario.stem)
         try:
             self._out.mkdir(parents=True, exist_ok=True)
@@ -215,7 +219,10 @@ class Lab:
                 folder.rmdir()
 
     def _command(self, arguments: Sequence[str]) -> tuple[int, str]:
-        """Runs `faultlab`, copying its output as it comes. Returns its exit code and its errors."""
+        """Runs `faultlab`, and copies its output as it comes.
+
+        Returns its exit code and its standard error.
+        """
         log, errors = self._scratch / "run.log", self._scratch / "run.errors"
         env = {"FAULTLAB_HOME": str(self._scratch / "world"), "PYTHONIOENCODING": "utf-8"}
         process = Process([*COMMAND, *arguments], log, errors=errors, grace_s=GRACE_S, env=env)
@@ -230,7 +237,7 @@ class Lab:
 
 
 def _name_of(document: Any) -> str:
-    """The command reports a missing name."""
+    """Returns a manifest's name, or `unnamed`. The command itself reports a missing name."""
     with suppress(LookupError, TypeError):
         return str(document["metadata"]["name"])
     return "unnamed"
@@ -256,7 +263,10 @@ def _settings(settings: Mapping[str, Any] | Sequence[str]) -> list[str]:
 
 
 def _as_yaml(value: Any) -> str:
-    """Keeps the value's type. Strings are quoted only where they must be, because verdicts repeat them."""
+    """Formats a value as YAML that keeps its type.
+
+    Strings are quoted only if needed, as verdicts repeat them.
+    """
     with suppress(InputError):
         if isinstance(value, str) and parse_value(value, "set") == value:
             return value

@@ -1,6 +1,6 @@
 """Runs a program for as long as this process's standard input stays open: `lifeline.py SECONDS PROGRAM...`.
 
-pytest holds the other end of that pipe, which the kernel closes however pytest ends. The program's process
+pytest has the other end of that pipe, which the kernel closes however pytest ends. The program's process
 group then gets SIGTERM, so that it can clean up, and SIGKILL after SECONDS. STOP on the pipe does the same,
 and KILL sends SIGKILL at once. Exits with the program's code, or 128 plus its signal. Needs no other package.
 """

@@ -36,20 +36,20 @@ def faultlab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
     from faultlab_pytest.lab import Lab, Place
     from faultlab_pytest.result import Explainer
 
-    config, start = request.config, request.config.invocation_params.dir
+    config, invocation_dir = request.config, request.config.invocation_params.dir
     kubeconfig = config.getoption("faultlab_kubeconfig")
-    place = Place(
+    target = Place(
         world=config.getoption("faultlab_world"),
         context=config.getoption("faultlab_context"),
-        kubeconfig=start / Path(kubeconfig).expanduser() if kubeconfig else None,
+        kubeconfig=invocation_dir / Path(kubeconfig).expanduser() if kubeconfig else None,
         namespace=config.getoption("faultlab_namespace"),
     )
     base = tmp_path_factory.getbasetemp()
     lab = Lab(
-        place,
+        target,
         scratch=tmp_path_factory.mktemp("faultlab"),
         shared=base.parent if hasattr(config, "workerinput") else base,
-        out=start / Path(config.getoption("faultlab_out")).expanduser(),
+        out=invocation_dir / Path(config.getoption("faultlab_out")).expanduser(),
         beside=request.path.parent,
     )
     explainer = Explainer(lab.results)

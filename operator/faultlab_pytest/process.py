@@ -14,7 +14,10 @@ from faultlab_pytest.errors import FaultlabError
 
 
 class Process:
-    """Its output goes to the file `log`, and so do its errors unless `errors` names another file."""
+    """A program that a test started.
+
+    Its output goes to the file `log`, and so does its standard error unless `errors` names another file.
+    """
 
     def __init__(
         self,
@@ -48,32 +51,35 @@ class Process:
 
     @property
     def output(self) -> str:
-        """All that it has printed so far."""
+        """Everything that the program has printed so far."""
         return self.log.read_text(encoding="utf-8", errors="replace")
 
     @property
     def exit_code(self) -> int | None:
-        """None while it runs; 128 plus the signal's number if a signal ended it."""
+        """The exit code, or None while the program runs.
+
+        It is 128 plus the signal's number if a signal ended it.
+        """
         return self._lifeline.poll()
 
     @property
     def crashed(self) -> bool:
-        """Whether it has exited with an error without being asked to stop."""
+        """Whether the program has exited with an error without being asked to stop."""
         return not self._ended_on_purpose and bool(self.exit_code)
 
     def wait(self, timeout_s: float | None = None) -> int | None:
-        """Returns its exit code, or None if it still runs after `timeout_s`."""
+        """Returns the exit code, or None if the program still runs after `timeout_s`."""
         try:
             return self._lifeline.wait(timeout_s)
         except subprocess.TimeoutExpired:
             return None
 
     def stop(self) -> int:
-        """Sends SIGTERM, and SIGKILL if that does not end it in time. Returns its exit code."""
+        """Sends SIGTERM, and SIGKILL if the program does not end in time. Returns the exit code."""
         return self._end(lifeline.STOP)
 
     def kill(self) -> int:
-        """Sends SIGKILL, as a crash would end it. Returns its exit code."""
+        """Sends SIGKILL, to simulate a crash. Returns the exit code."""
         return self._end(lifeline.KILL)
 
     def _end(self, order: bytes) -> int:

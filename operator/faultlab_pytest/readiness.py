@@ -6,20 +6,24 @@ Document = dict[str, Any]
 
 
 def has_condition(found: Document, condition: str) -> bool:
-    """Whether `Ready` or `Ready=False` holds. A condition about an earlier generation does not count."""
-    name, _, wanted = condition.lower().partition("=")
+    """Returns whether the object has a condition such as `Ready` or `Ready=False`.
+
+    A condition about an earlier generation does not count.
+    """
+    name, _, wanted_status = condition.lower().partition("=")
     return any(
-        str(each.get("type")).lower() == name
-        and str(each.get("status")).lower() == (wanted or "true")
-        and _is_current(found, each)
-        for each in (found.get("status") or {}).get("conditions") or ()
+        str(entry.get("type")).lower() == name
+        and str(entry.get("status")).lower() == (wanted_status or "true")
+        and _is_current(found, entry)
+        for entry in (found.get("status") or {}).get("conditions") or ()
     )
 
 
 def is_ready(found: Document) -> bool:
-    """Workloads are rolled out, Jobs complete, CRDs established; built-in kinds that run nothing exist.
+    """Returns whether an object is ready.
 
-    Every other kind needs the condition Ready.
+    Workloads must be rolled out, Jobs complete, and CRDs established. Built-in kinds that run nothing only
+    need to exist. Every other kind needs the condition Ready.
     """
     status = found.get("status") or {}
     if "deletionTimestamp" in found["metadata"] or not _is_current(found):
@@ -54,7 +58,12 @@ def _all_are(status: Document, counts: list[str], wanted: int) -> bool:
 
 
 def _is_current(found: Document, condition: Document | None = None) -> bool:
-    """A condition that does not say which generation it is about is as old as the status, as for kubectl."""
-    of_status = (found.get("status") or {}).get("observedGeneration")
-    observed = str((condition or {}).get("observedGeneration", of_status))  # Some operators write a string.
+    """Returns whether the status, or the condition, is about the object's current generation.
+
+    As for kubectl, a condition that names no generation is as old as the status.
+    """
+    status_generation = (found.get("status") or {}).get("observedGeneration")
+    observed = str(
+        (condition or {}).get("observedGeneration", status_generation)
+    )  # Some operators write a string.
     return not observed.isdigit() or int(observed) >= found["metadata"].get("generation", 0)

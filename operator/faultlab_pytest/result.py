@@ -13,7 +13,7 @@ from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.terminal.escaping import escape_controls
 
 MAX_LINES = 12
-"""Of each list in a check's evidence; the report has all of it."""
+"""How many entries of each list in a check's evidence are shown. The report has all of them."""
 MAX_REQUESTS = 5
 MAX_WIDTH = 200
 
@@ -49,7 +49,10 @@ class Result:
         return self.folder / REPORT_FILE
 
     def check(self, name: str) -> CheckRecord:
-        """The first check of this name, with its `result`, `message` and `evidence`. Raises LookupError."""
+        """Returns the first check of this name, with its `result`, `message` and `evidence`.
+
+        Raises LookupError.
+        """
         __tracebackhide__ = True
         for check in self.document.checks:
             if check.name == name:
@@ -64,7 +67,7 @@ class Result:
         return f"<{self.verdict}: {self.document.scenario}>"
 
     def __str__(self) -> str:
-        """The verdict with its reasons, the proof, and the report's path."""
+        """Returns the verdict with its reasons, the proof, and the report's path."""
         return "\n".join(map(escape_controls, self._lines()))
 
     def _lines(self) -> Iterator[str]:
@@ -80,17 +83,21 @@ class Result:
             if check.check == AUDIT.name and check.result == "pass":
                 yield f"  {check.name}: {check.message}"
         yield from format_quotes(read_quotes(self.folder, document))
-        shown = []
+        shown_proofs = []
         for check in document.checks:
-            if check.result == "fail" and (proof := list(_proof(check.evidence))) and proof not in shown:
-                shown.append(proof)
+            if (
+                check.result == "fail"
+                and (proof := list(_proof(check.evidence)))
+                and proof not in shown_proofs
+            ):
+                shown_proofs.append(proof)
                 yield f"Proof of {check.name}:"
                 yield from (f"  {line[:MAX_WIDTH]}" for line in proof)
         yield f"Report: {self.report}"
 
 
 def _proof(evidence: Any) -> Iterator[str]:
-    """A line for each request, operation or event in a check's evidence."""
+    """Yields a line for each request, operation or event in a check's evidence."""
     from faultlab_operator.judge.steady.evidence import evidence_tables  # Slow to import.
 
     if tables := evidence_tables(evidence, MAX_REQUESTS):
@@ -112,9 +119,9 @@ def _entry(entry: Mapping[str, Any]) -> str:
 
     if {"f", "outcome", "startNs", "process"} <= entry.keys():
         end = "never answered" if entry.get("endNs") is None else f"{entry['endNs'] / 1e9:.3f} s"
-        where = f" at {entry['member']}" if entry.get("member") else ""
+        member = f" at {entry['member']}" if entry.get("member") else ""
         key = "" if entry.get("key") is None else f"{entry['key']}: "
-        line = f"{entry['startNs'] / 1e9:.3f} s to {end}  client {entry['process']}{where}  "
+        line = f"{entry['startNs'] / 1e9:.3f} s to {end}  client {entry['process']}{member}  "
         line += key + describe(entry)
         if newer := entry.get("newer"):
             line += f", after {describe(newer)} had succeeded"
@@ -125,7 +132,7 @@ def _entry(entry: Mapping[str, Any]) -> str:
 
 
 class Explainer:
-    """A plugin for the time of one test: adds the test's runs to the exception that fails it.
+    """A pytest plugin that lives for one test, and adds the test's runs to the exception that fails it.
 
     A note on the exception reaches the terminal, JUnit files and xdist's controller alike, and lets `passed`
     be a plain bool.

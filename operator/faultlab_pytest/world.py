@@ -19,7 +19,7 @@ from faultlab_pytest.errors import FaultlabError, plain_errors
 from faultlab_pytest.process import Process
 
 GRACE_S = 10.0
-"""From SIGTERM to SIGKILL for a program of `start`."""
+"""The time between SIGTERM and SIGKILL for a program that `start` has started."""
 _LAST_LINES = 20
 
 
@@ -68,10 +68,12 @@ class KubernetesWorld(Cluster):
 def open_world(
     folder: Path, *, images: Sequence[str] = (), beside: Path = Path()
 ) -> Iterator[KubernetesWorld]:
-    """A world with its state in the empty `folder`, for fixtures of a wider scope. Raises FaultlabError.
+    """Starts a world with its state in the empty `folder`, for fixtures of a wider scope. Raises
+    FaultlabError.
 
     Pods whose image matches one of `images` (shell wildcards; any tag if there is none) run the programs of
-    this Python environment and this machine. The world ends with the block, or with this process.
+    this Python environment and this machine. Relative paths of manifests are looked up in `beside` first. The
+    world ends with the block, or with this process.
     """
     with ExitStack() as stack:
         yield _open(stack, folder.absolute(), [images] if isinstance(images, str) else images, beside)
@@ -93,7 +95,7 @@ def _open(stack: ExitStack, folder: Path, images: Sequence[str], beside: Path) -
 
 
 def _for_default_namespace(kubeconfig: Path) -> Path:
-    """The world's kubeconfig names the lab's namespace, which does not exist here."""
+    """Rewrites the kubeconfig to use `default`, because the lab's namespace does not exist in this world."""
     document = yaml.safe_load(kubeconfig.read_text())
     document["contexts"][0]["context"]["namespace"] = "default"
     kubeconfig.write_text(yaml.safe_dump(document, sort_keys=False))

@@ -1,4 +1,7 @@
-"""What a run of an alternative expects. A Pass must prove its promise, which `--set` alone does not."""
+"""Derives what a run of an alternative expects.
+
+A Pass must prove that the alternative keeps its promise. Applying its settings with `--set` would not.
+"""
 
 # Imports inside functions are deferred: a run without an alternative starts faster without the checker.
 
@@ -9,23 +12,24 @@ from faultlab_operator.overrides import Document, entries_of
 
 
 def expect_of(alternative: Document, varied: Document, written: Document, unless: str = "") -> Document:
-    """Rewrites `spec.expect` of `varied`, which is the scenario `written` with the alternative's settings.
+    """Rewrites `spec.expect` of `varied`, which is the scenario `original` with the alternative's settings.
 
-    What the alternative prevents is forbidden, and what it shows replaces the check that it violates.
-    `unless` names further settings, with which those anomalies may occur or not. Returns the fields of
-    `spec.invocation` that describe the alternative. Raises CliError for an unknown anomaly.
+    Anomalies that the alternative prevents become forbidden. An anomaly that it shows replaces the check that
+    the anomaly violates. `further_settings` names other settings in effect, with which those anomalies may or
+    may not occur. Returns the fields of `spec.invocation` that describe the alternative. Raises CliError for
+    an unknown anomaly.
     """
     from faultlab_operator.judge.expectations import names_of_anomalies
 
     prevents, shows = alternative.get("prevents") or (), alternative.get("shows") or ()
     if unknown := [name for name in (*prevents, *shows) if name not in names_of_anomalies()]:
         raise CliError(f"{unknown[0]} is no anomaly: write one of {', '.join(sorted(names_of_anomalies()))}")
-    waived, removed_parts = alternative.get("waives") or (), list(_parts(written) - _parts(varied))
+    waived, removed_components = alternative.get("waives") or (), list(_parts(written) - _parts(varied))
     spec = varied.setdefault("spec", {})
     expect = [
         entry
         for entry in _expectations(spec)
-        if entry.get("check") not in waived and entry.get("of") not in removed_parts
+        if entry.get("check") not in waived and entry.get("of") not in removed_components
     ]
     if not unless:
         for anomaly in prevents:
@@ -59,7 +63,8 @@ def _expect_anomaly(expect: list[Document], anomaly: str) -> None:
     checks = _checks_against(expect, anomaly)
     if not checks:
         expect.append({"anomaly": anomaly})
-    for entry in checks:  # The anomaly keeps the check's bounds and its part.
+    # The anomaly keeps the check's bounds and its `of`.
+    for entry in checks:
         del entry["check"]
         entry["anomaly"] = anomaly
 
@@ -76,22 +81,22 @@ def _having(expect: list[Document], field: str, value: str) -> list[Document]:
 
 
 def _expectations(spec: Document) -> list[Document]:
-    """`expect`, or the defaults of a service whose scenario has none."""
+    """Returns `spec.expect`, or the default expectations of a service if the scenario has none."""
     from faultlab_operator.scenario.expectation import default_expectations
 
     if spec.get("expect") is not None:
         return entries_of(spec, "expect")
     has_faults = bool(spec.get("timeline") or spec.get("nemesis"))
-    return [each.wire() for each in default_expectations(has_faults=has_faults)]
+    return [expectation.wire() for expectation in default_expectations(has_faults=has_faults)]
 
 
 def _parts(scenario: Document) -> set[str]:
-    """The names that an expectation's `of` can have, such as the backends of a comparison."""
+    """Returns the names that an expectation's `of` can have, such as the backends of a comparison."""
     from faultlab_operator.systems import SYSTEMS
 
-    parts: set[str] = set()
+    names: set[str] = set()
     for manifest in entries_of(scenario.get("spec") or {}, "systems"):
         if manifest.get("kind") in SYSTEMS:
             with suppress(ValueError):  # The API server refuses such a system, and says why.
-                parts.update(SYSTEMS[manifest["kind"]].topology.parts(manifest))
-    return parts
+                names.update(SYSTEMS[manifest["kind"]].topology.parts(manifest))
+    return names

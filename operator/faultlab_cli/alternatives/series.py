@@ -27,7 +27,10 @@ _LONGEST_FOLDER_NAME = 40
 def all_variants(
     manifest: Manifest, requested: Variant, request: Request, destination: Destination
 ) -> list[Variant]:
-    """A valid scenario as it was requested, then its alternatives. Raises CliError for their mistakes."""
+    """Returns a valid scenario as it was requested, followed by its alternatives.
+
+    Raises CliError if the scenario has no alternatives, or one of them is invalid.
+    """
     scenario = manifest.document
     if not scenario["spec"].get("alternatives"):
         advice = "Write them in spec.alternatives, or leave --alternatives out."
@@ -45,10 +48,11 @@ def all_variants(
 def run_each(
     variants: Sequence[Variant], run: Run, conclude: Callable[[Outcome], int], out: Path, console: Console
 ) -> dict[int, int | CliError]:
-    """Runs each into its folder, and returns its exit code or why it came to no verdict, by its position.
+    """Runs each variant into its own folder below `out`.
 
-    `conclude` prints a run's last screen and returns its exit code.
-    Raises CliError if the first comes to none: there is then nothing to compare with.
+    Returns, by the variant's index, its exit code or the error that prevented a verdict. `conclude` prints a
+    run's last screen and returns its exit code. Raises CliError if the first variant gets no verdict, because
+    there is then nothing to compare with.
     """
     check_folder(out)
     results: dict[int, int | CliError] = {}
@@ -65,7 +69,7 @@ def run_each(
 
 
 def folder_of(index: int, variant: Variant, out: Path) -> Path:
-    """`OUT/2-wait-for-a-quorum`."""
+    """Returns the folder for a variant's results, such as `OUT/2-wait-for-a-quorum`."""
     words = re.findall(r"[a-z0-9]+", variant.title.lower())
     name = textwrap.shorten(" ".join([str(index + 1), *words]), _LONGEST_FOLDER_NAME, placeholder="")
     return out / name.replace(" ", "-")

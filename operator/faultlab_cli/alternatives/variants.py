@@ -3,6 +3,7 @@
 import copy
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -22,7 +23,7 @@ class Request:
     """What `faultlab run` was asked to run."""
 
     given: Path
-    """A file, or a scenario's name."""
+    """A scenario file, or the name of a scenario in the library."""
     only: str | None = None
     settings: tuple[str, ...] = ()
     locustfile: Path | None = None
@@ -32,15 +33,15 @@ class Request:
     exclude: tuple[str, ...] = ()
     secrets: tuple[str, ...] = ()
     tell: Callable[[str], object] = lambda _: None
-    """Gets warnings, and the lines that say what is sent with the Locust file or the client."""
+    """Receives warnings, and the lines that list the files sent with the Locust file or the client."""
     client: Path | None = None
 
     def read(self) -> list[Manifest]:
-        """All documents of the file, unchecked. Raises CliError."""
+        """Returns all documents of the file without validating them. Raises CliError."""
         return read_file(SCENARIOS.file(self.given))
 
     def load(self) -> list[Document]:
-        """The scenarios as they are written. Raises CliError."""
+        """Returns the selected scenarios of the file, without the settings applied. Raises CliError."""
         return load_series(SCENARIOS.file(self.given), self.only)
 
     @property
@@ -62,7 +63,7 @@ class Request:
 
 @dataclass(frozen=True)
 class Variant:
-    """A manifest to run. `alternative` is the title of the alternative that it is, if any."""
+    """A manifest to run. `alternative` is the title of the alternative, or None for the scenario itself."""
 
     document: Document
     alternative: str | None = None
@@ -73,23 +74,34 @@ class Variant:
 
 
 def as_requested(scenario: Document, request: Request) -> Variant:
-    """The scenario with the request's settings. Raises CliError.
+    """Returns the scenario with the request's settings applied. Raises CliError.
 
-    Settings that include those of an alternative are that alternative, so a command copied from a verdict is
-    held to what the verdict promised. Further settings may change the outcome, which then passes either way.
+    Settings that include all those of an alternative count as that alternative, so a command copied from a
+    verdict must deliver what the verdict promised. Further settings may change the outcome, and the run then
+    passes either way.
     """
     alternative = _chosen(scenario, request.settings)
     document = vary(scenario, request.settings)
     if alternative is None:
         return Variant(_finished(document, request))
-    further = tuple(each for each in request.settings if each not in alternative["set"])
-    causes = [each for each in further if _field(each).partition(".")[0] not in PREVENT_NOTHING]
-    about = expect_of(alternative, document, scenario, unless=", ".join(causes)[:MAX_PREVENTED_BY])
-    return Variant(_finished(document, replace(request, settings=further), about), alternative.get("title"))
+    further_settings = tuple(setting for setting in request.settings if setting not in alternative["set"])
+    causes = [
+        setting for setting in further_settings if _field(setting).partition(".")[0] not in PREVENT_NOTHING
+    ]
+    alternative_fields = expect_of(
+        alternative, document, scenario, unless=", ".join(causes)[:MAX_PREVENTED_BY]
+    )
+    return Variant(
+        _finished(document, replace(request, settings=further_settings), alternative_fields),
+        alternative.get("title"),
+    )
 
 
 def alternatives_of(scenario: Document, request: Request) -> list[Variant]:
-    """Each alternative of a valid scenario, expecting what it promises. Raises CliError."""
+    """Returns a variant for each alternative of a valid scenario. Raises CliError.
+
+    Each variant expects the outcome that its alternative promises.
+    """
     variants = []
     for alternative in entries_of(scenario["spec"], "alternatives"):
         try:
@@ -116,33 +128,39 @@ def _field(setting: str) -> str:
 
 
 def _chosen(scenario: Document, settings: Sequence[str]) -> Document | None:
-    """The alternative whose settings are all among these; of several, the one with the most."""
+    """Returns the alternative whose settings are all among `settings`, or None.
+
+    If several match, returns the one with the most settings.
+    """
     in_effect = {_field(setting): setting for setting in settings}
     if any(field.partition(".")[0] in ("expect", "alternatives") for field in in_effect):
         return None  # The user has said what to expect.
-    found = [
+    matches = [
         alternative
         for alternative in entries_of(scenario.get("spec") or {}, "alternatives")
         if alternative.get("set") and set(alternative["set"]) <= set(in_effect.values())
     ]
-    return max(found, key=lambda alternative: len(alternative["set"]), default=None)
+    return max(matches, key=lambda alternative: len(alternative["set"]), default=None)
 
 
 def _other(name: str, request: Request) -> Request:
     """Finds the scenario that an alternative names: in the same file, beside it, or in the library."""
     file = SCENARIOS.file(request.given)
     # A pipe is empty by now.
-    if file.is_file() and any(each["metadata"]["name"] == name for each in load_series(file, None)):
+    if file.is_file() and any(scenario["metadata"]["name"] == name for scenario in load_series(file, None)):
         return Request(request.given, only=name, options=request.options)
     if file == request.given:
         for suffix in SUFFIXES:
-            if (beside := file.parent / f"{name}{suffix}").is_file():
-                return Request(beside, options=request.options)
+            if (sibling := file.parent / f"{name}{suffix}").is_file():
+                return Request(sibling, options=request.options)
     return Request(Path(name), options=request.options)
 
 
 def _finished(document: Document, request: Request, about_alternative: Document | None = None) -> Document:
-    """Adds the user's Secrets and Locust file, and what the verdict needs to word its commands."""
+    """Adds the user's client, Secrets and Locust file to the scenario, and returns the result.
+
+    Also sets `spec.invocation`, from which the verdict builds the commands that it suggests.
+    """
     if request.client is not None:
         from faultlab_cli.runs.locustfile import with_client
 
@@ -164,8 +182,8 @@ def _finished(document: Document, request: Request, about_alternative: Document 
     spec = document.get("spec") or {}
     spec.pop("invocation", None)  # A report's manifest has that of its own run.
     sources = {}
-    for each in entries_of(spec, "alternatives"):
-        if (name := each.get("scenario")) and (source := _other(name, request).source) != [name]:
+    for alternative in entries_of(spec, "alternatives"):
+        if (name := alternative.get("scenario")) and (source := _other(name, request).source) != [name]:
             sources[name] = source
     invocation = {
         "source": request.source if request.source != [document["metadata"]["name"]] else [],
@@ -183,12 +201,14 @@ def _finished(document: Document, request: Request, about_alternative: Document 
     return document
 
 
-def _fits(lists: Sequence[Sequence[str]]) -> bool:
+def _fits(argument_lists: Sequence[Sequence[str]]) -> bool:
+    """Returns whether the API server would accept these lists of arguments in `spec.invocation`."""
     from faultlab_operator.scenario.alternatives.limits import MAX_ARGUMENT_LENGTH, MAX_ARGUMENTS
 
-    arguments = [argument for each in lists for argument in each]
-    return all(len(each) <= MAX_ARGUMENTS for each in lists) and all(
+    if any(len(arguments) > MAX_ARGUMENTS for arguments in argument_lists):
+        return False
+    return all(
         # A path that is not UTF-8 has surrogates, which no API server takes.
         len(argument) <= MAX_ARGUMENT_LENGTH and argument == argument.encode(errors="replace").decode()
-        for argument in arguments
+        for argument in chain.from_iterable(argument_lists)
     )

@@ -19,8 +19,11 @@ EMBEDDED_ORIGIN = "the embedded world"
 
 
 def chosen(world: World | None, kubeconfig: Path | None, context: str | None) -> World:
-    """The embedded world, unless a cluster is asked for; raises CliError for both at once."""
-    options = [f"--{name}" for name, given in (("kubeconfig", kubeconfig), ("context", context)) if given]
+    """Returns the world that the options select, by default the embedded world.
+
+    Raises CliError if the options select both the embedded world and a cluster.
+    """
+    options = [f"--{name}" for name, value in (("kubeconfig", kubeconfig), ("context", context)) if value]
     if world is World.embedded and options:
         raise CliError(
             f"--world embedded and {' and '.join(options)} mean different clusters: leave one of them out"
@@ -31,19 +34,22 @@ def chosen(world: World | None, kubeconfig: Path | None, context: str | None) ->
 def is_simulation(
     world: RunWorld | None, seed: int | None, kubeconfig: Path | None, context: str | None
 ) -> bool:
-    """Whether no cluster is meant at all; raises CliError for options that contradict it, or need it."""
+    """Returns whether the options select a simulation.
+
+    Raises CliError for options that contradict a simulation, and for a seed without one.
+    """
     if world is not RunWorld.simulation:
         if seed is not None:
             raise CliError("--seed applies only to a simulation: add --world simulation, or set spec.seed")
         return False
-    options = [f"--{name}" for name, given in (("kubeconfig", kubeconfig), ("context", context)) if given]
+    options = [f"--{name}" for name, value in (("kubeconfig", kubeconfig), ("context", context)) if value]
     if options:
         raise CliError(f"--world simulation has no cluster: leave {' and '.join(options)} out")
     return True
 
 
 def cluster(world: RunWorld | None) -> World | None:
-    """The same choice without the simulation."""
+    """Converts a `RunWorld` other than the simulation to the corresponding `World`."""
     return None if world is None else World(world.value)
 
 
@@ -51,7 +57,10 @@ def cluster(world: RunWorld | None) -> World | None:
 def held(
     world: World | None, kubeconfig: Path | None, context: str | None, console: "Console"
 ) -> Iterator["Kube"]:
-    """The cluster to run in. The embedded world is started where none runs, and held while it is used."""
+    """Yields a client for the cluster to run in.
+
+    Starts the embedded world if it is selected and not running, and keeps it alive until the context ends.
+    """
     if chosen(world, kubeconfig, context) is World.kubernetes:
         from faultlab_cli.cluster.kube import connect
 
@@ -60,16 +69,16 @@ def held(
     from faultlab_cli import lab
 
     with console.status("Starting the embedded world"):
-        holding = contextlib.ExitStack()
-        info = holding.enter_context(lab.held())
-    with holding:
+        stack = contextlib.ExitStack()
+        info = stack.enter_context(lab.held())
+    with stack:
         kube = _embedded(info.kubeconfig)
         kube.ends_with_us = lambda: not getattr(lab.running(), "persist", False)
         yield kube
 
 
 def existing(world: World | None, kubeconfig: Path | None, context: str | None, *, code: int = 1) -> "Kube":
-    """The selected cluster; raises CliError if that is the embedded world and it is not running.
+    """Connects to the selected cluster. Raises CliError if that is the embedded world and it is not running.
 
     A command whose exit code 1 is a finding passes another `code` for that error.
     """

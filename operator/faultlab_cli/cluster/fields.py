@@ -1,6 +1,6 @@
-"""Makes an API server's refusal readable: one error on each line, with what may have been meant.
+"""Makes an API server's validation error readable: one error on each line, with suggested corrections.
 
-The server names the path alone. The lab's own kinds are known here by their generated CRDs.
+The server only names the path. The suggestions for the lab's own kinds come from their generated CRDs.
 """
 
 import difflib
@@ -12,7 +12,7 @@ from faultlab_cli.validation.suggestions import MAX_LISTED, closest
 _NOISE: Final = re.compile(
     r", <nil>: Invalid value: null: some validation rules were not checked[^\]]*(?=\])"
 )
-"""The server adds it to each error of a type; there is nothing in it to act on."""
+"""Text that the server appends to every type error. It contains nothing to act on."""
 _UNSUPPORTED: Final = re.compile(
     r'Unsupported value: ("[^"]*"|[^:]*): supported values: ("[^"]*"(?:, "[^"]*")*)'
 )
@@ -39,25 +39,25 @@ _TO_WRITE: Final = {
 
 
 def with_fields(message: str) -> str:
-    """The message, and for each unknown field of a kind of the lab's what may have been meant."""
+    """Returns the server's message in readable form, with hints for unknown fields of the lab's kinds."""
     message = _UNSUPPORTED.sub(_unsupported, _NOISE.sub("", message))
     message = _SEVERAL.sub(_one_per_line, message)
     kind, unknown = _KIND.search(message), _UNKNOWN.findall(message)
     if kind is None:
         return message
     name = str(kind[kind.lastindex or 0])
-    message, wrong_types = _WRONG_TYPE.subn(lambda found: _what_to_write(name, found[1], found[2]), message)
+    message, wrong_types = _WRONG_TYPE.subn(lambda match: _what_to_write(name, match[1], match[2]), message)
     if wrong_types:
         message = _NOT_TYPED.sub(r'\2 "\1" is invalid', message)
     suggestions = [_instead(name, strict or applied) for strict, applied in unknown]
-    return "; ".join([message, *(each for each in dict.fromkeys(suggestions) if each)])
+    return "; ".join([message, *(suggestion for suggestion in dict.fromkeys(suggestions) if suggestion)])
 
 
 def _unsupported(found: re.Match[str]) -> str:
     """Replaces a long list of supported values with the closest one."""
     choices = re.findall(r'"([^"]*)"', found[2])
-    if meant := closest(found[1].strip('"'), choices):
-        return f"Unsupported value: {found[1]}: did you mean {meant}?"
+    if suggestion := closest(found[1].strip('"'), choices):
+        return f"Unsupported value: {found[1]}: did you mean {suggestion}?"
     if len(choices) <= MAX_LISTED:
         return found[0]
     return f"Unsupported value: {found[1]}: `faultlab explain` lists the {len(choices)} choices"
@@ -70,30 +70,32 @@ def _one_per_line(found: re.Match[str]) -> str:
 
 def _what_to_write(kind: str, path: str, expected: str) -> str:
     schema = _schema_at(kind, _steps(path))
-    there = sorted(schema.get("properties", {}))
-    if expected != "map" or not there:
+    field_names = sorted(schema.get("properties", {}))
+    if expected != "map" or not field_names:
         return f"{path}: write {_TO_WRITE[expected]}"
-    example = ", ".join(f"{name}: ..." for name in schema.get("required") or there[:1])
-    fields = f" (its fields are {', '.join(there)})" if 1 < len(there) <= MAX_LISTED else ""
+    example = ", ".join(f"{name}: ..." for name in schema.get("required") or field_names[:1])
+    fields = f" (its fields are {', '.join(field_names)})" if 1 < len(field_names) <= MAX_LISTED else ""
     return f"{path}: write an object, such as {{{example}}}{fields}"
 
 
 def _steps(path: str) -> list[str]:
+    """Splits a field path at its dots. A list index becomes the step `[]`."""
     return re.sub(r"\[[^\]]*\]", ".[]", path).split(".")
 
 
 def _instead(kind: str, path: str) -> str:
-    *parents, wanted = _steps(path)
-    there = sorted(_schema_at(kind, parents).get("properties", {}))
-    where = ".".join(parents).replace(".[]", "[]") or kind
-    close = difflib.get_close_matches(wanted, there, n=2)
-    if close:
-        return f"did you mean {' or '.join(close)}?"
-    return f"{where} has {', '.join(there)}" if 0 < len(there) <= MAX_LISTED else ""
+    """Returns a hint for the unknown field at `path`: similar names, or the valid names. It may be empty."""
+    *parents, unknown_name = _steps(path)
+    field_names = sorted(_schema_at(kind, parents).get("properties", {}))
+    parent_path = ".".join(parents).replace(".[]", "[]") or kind
+    similar = difflib.get_close_matches(unknown_name, field_names, n=2)
+    if similar:
+        return f"did you mean {' or '.join(similar)}?"
+    return f"{parent_path} has {', '.join(field_names)}" if 0 < len(field_names) <= MAX_LISTED else ""
 
 
 def _schema_at(kind: str, path: list[str]) -> dict[str, Any]:
-    """Empty for an unknown kind or path."""
+    """Returns the schema of the field at `path`, or an empty dict for an unknown kind or path."""
     from faultlab_cli.reference.fields import kinds  # deferred to keep start-up fast
 
     schema: dict[str, Any] = kinds()[kind].root.schema if kind in kinds() else {}

@@ -30,15 +30,20 @@ DEFAULT_NAMESPACE = "faultlab"
 CORE = ("", "v1")
 OWN_GROUP = "faultlab.dev"
 STRICT = {"fieldValidation": "Strict"}
-"""Strict field validation for writes, as in kubectl: a server would drop unknown fields, and say so in a
-header alone."""
+"""Strict field validation for writes, as in kubectl.
+
+Without it, a server drops unknown fields and only reports them in a header.
+"""
 MAX_LISTED = 30
 TABLE = "application/json;as=Table;g=meta.k8s.io;v=v1,application/json"
 
 
 class ApiError(CliError):
-    """The API server refused; `status` is Kubernetes' Status document, or has but a message where the
-    answer is from behind a proxy path (then `reason` is empty)."""
+    """The API server refused a request.
+
+    `status` is Kubernetes' Status document. If the response came from behind a proxy path, `status` only has
+    a message, and `reason` is empty.
+    """
 
     def __init__(self, http_status: int, status: Document, origin: str = "this cluster") -> None:
         super().__init__(refusals.refused(http_status, status, origin))
@@ -47,7 +52,7 @@ class ApiError(CliError):
 
 
 class Unreachable(CliError):
-    """No answer came, or it broke off."""
+    """The server did not respond, or its response broke off."""
 
 
 @dataclass(frozen=True)
@@ -60,7 +65,9 @@ class Resource:
     kind: str
     namespaced: bool
     names: frozenset[str]
-    """Everything a person may call it: plural, singular, short names, kind; in lower case."""
+    """Every name by which a user may refer to the kind, in lower case: plural, singular, short names and
+    kind.
+    """
     singular: str = ""
     categories: frozenset[str] = frozenset()
     """Names under which several kinds are shown at once, such as `all`."""
@@ -70,12 +77,12 @@ class Resource:
         return f"{self.group}/{self.version}" if self.group else self.version
 
     def path(self, namespace: str | None, name: str | None = None) -> str:
-        namespace, name = (part and quote(check_name(part), safe=":@") for part in (namespace, name))
+        namespace, name = (segment and quote(check_name(segment), safe=":@") for segment in (namespace, name))
         return wire.path(self.api_version, self.plural, namespace if self.namespaced else None, name)
 
 
 class Kube:
-    """One cluster, embedded or real.
+    """A client for one cluster, embedded or real.
 
     `namespace` is the default namespace; `origin` names the cluster in messages. `has_ended` returns whether
     an unreachable cluster is known to be gone for good.
@@ -93,9 +100,9 @@ class Kube:
         self.origin = origin
         self.has_ended = has_ended
         self.ends_with_us: Callable[[], bool] = lambda: False
-        """Whether it is there for this command alone, and goes with it."""
+        """Returns whether the cluster exists only for this command, and stops when the command ends."""
         self.chosen: Chosen | None = None
-        """The selection that this client was opened with."""
+        """The kubeconfig context that this client was opened with."""
         self.kubectl = "kubectl"
         """The kubectl prefix for suggested commands, so that they reach this cluster."""
         self.options = ""
@@ -106,26 +113,30 @@ class Kube:
         self._client.close()
 
     def request(self, method: str, path: str, **options: Any) -> httpx.Response:
-        """One request; raises ApiError for a refusal, Unreachable where the server is not reached."""
+        """Sends one request.
+
+        Raises ApiError for a refusal, and Unreachable if the server cannot be reached.
+        """
         request = self._build(method, path, options)
         with self._translate_errors():
             return self._accepted(self._send(request))
 
     def get(self, path: str, **options: Any) -> Any:
+        """Sends a GET request and returns the decoded JSON body."""
         try:
             return self.request("GET", path, **options).json()
         except ValueError as error:
             raise CliError(f"{self.origin} did not answer {path} with JSON: is it an API server?") from error
 
     def items(self, path: str, **options: Any) -> list[Document]:
-        """The objects of the list at the path."""
-        answer = self.get(path, **options)
-        if not isinstance(answer, dict) or "items" not in answer:
+        """Returns the objects of the list at the path."""
+        body = self.get(path, **options)
+        if not isinstance(body, dict) or "items" not in body:
             raise CliError(f"{self.origin} did not answer {path} with a list: is it an API server?")
-        return list(answer["items"] or ())
+        return list(body["items"] or ())
 
     def find(self, path: str) -> Document | None:
-        """The object at the path, or None where there is none."""
+        """Returns the object at the path, or None if it does not exist."""
         try:
             found: Document = self.get(path)
         except ApiError as error:
@@ -135,7 +146,7 @@ class Kube:
         return found
 
     def apply(self, document: Document, namespace: str | None = None) -> tuple[Document, str]:
-        """Server-side apply; returns the object and `created`, `configured` or `unchanged`."""
+        """Applies a manifest server-side. Returns the object, and `created`, `configured` or `unchanged`."""
         resource = self.resource_of(document)
         metadata = document["metadata"]
         path = resource.path(metadata.get("namespace") or namespace or self.namespace, metadata.get("name"))
@@ -153,30 +164,33 @@ class Kube:
         return after, "unchanged" if same else "configured"
 
     def delete(self, path: str, *, wait_s: float = 0.0) -> bool:
-        """Deletes the object, waits up to `wait_s` until it is gone; False where there was none.
+        """Deletes the object and waits up to `wait_s` until it is gone. Returns False if it did not exist.
 
-        A successor under the same name, as a StatefulSet makes, is another object.
+        A successor with the same name, such as a StatefulSet creates, counts as another object.
         """
         try:
-            answer = self.request("DELETE", path, json=wire.deletion()).json()
+            body = self.request("DELETE", path, json=wire.deletion()).json()
         except ApiError as error:
             if error.http_status == 404:
                 return False
             raise
-        uid = answer.get("metadata", {}).get("uid") or answer.get("details", {}).get("uid")
+        uid = body.get("metadata", {}).get("uid") or body.get("details", {}).get("uid")
         deadline = time.monotonic() + wait_s
         while time.monotonic() < deadline and self.holds(path, uid):
             time.sleep(0.1)
         return True
 
     def holds(self, path: str, uid: str | None) -> bool:
-        """Whether the object at the path is still the one with this uid (any, where None)."""
+        """Returns whether the object at the path still exists and has this uid. None matches any uid."""
         found = self.find(path)
         return found is not None and uid in (None, found["metadata"].get("uid"))
 
     @contextmanager
     def stream(self, path: str, **options: Any) -> Iterator[httpx.Response]:
-        """A long answer: logs, a watch, an artifact. What breaks it off while it is read is Unreachable."""
+        """Yields a streaming response, such as logs, a watch or an artifact.
+
+        Raises Unreachable if the response breaks off while it is read.
+        """
         request = self._build("GET", path, options)
         with self._translate_errors():
             response = self._send(request, stream=True)
@@ -192,7 +206,7 @@ class Kube:
             raise CliError(f"cannot request {path[:200]!r}: {error}") from error
 
     def _send(self, request: httpx.Request, *, stream: bool = False) -> httpx.Response:
-        """A credentials plugin runs in here."""
+        """Sends the request. This may run a credentials plugin, whose failure raises CliError."""
         try:
             return self._client.send(request, stream=stream)
         except CredentialsError as error:
@@ -213,25 +227,25 @@ class Kube:
             raise Unreachable(refusals.unreachable(url, self.origin, error)) from error
 
     def resource(self, name: str) -> Resource:
-        """The resource that a person calls `name`; raises CliError with what exists where unknown.
+        """Returns the resource that a user calls `name`. Raises CliError, with suggestions, if there is none.
 
-        The core and the lab's own kinds come first, as short names may occur twice in a cluster.
+        The core kinds and the lab's own take precedence, as short names may occur twice in a cluster.
         """
-        wanted, _, group = name.lower().partition(".")
+        short_name, _, group = name.lower().partition(".")
         known = set()
         for resource in self._discovered():
-            if wanted in resource.names and (not group or resource.group == group):
+            if short_name in resource.names and (not group or resource.group == group):
                 return resource
             known.add(resource.plural)
-        raise CliError(f"there is no resource {name!r} here; {_instead(wanted, known)}")
+        raise CliError(f"there is no resource {name!r} here; {_instead(short_name, known)}")
 
     def resources(self, name: str) -> list[Resource]:
-        """The resource that a person calls `name`, or all of the category of that name."""
-        of_category = [each for each in self._discovered() if name.lower() in each.categories]
+        """Returns all resources of the category `name`, or else the one resource that a user calls `name`."""
+        of_category = [resource for resource in self._discovered() if name.lower() in resource.categories]
         return of_category or [self.resource(name)]
 
     def resource_of(self, document: Document) -> Resource:
-        """The resource that a manifest belongs to."""
+        """Returns the resource that a manifest belongs to. Raises CliError for an unknown kind."""
         api_version, kind = document.get("apiVersion"), document.get("kind")
         metadata = document.get("metadata")
         if not api_version or not kind or not isinstance(metadata, dict) or not metadata.get("name"):
@@ -247,27 +261,35 @@ class Kube:
         self._groups.clear()
 
     def _unknown_kind(self, api_version: str, kind: str) -> str:
-        """Distinguishes a typo in kind or apiVersion from CRDs that are not installed."""
+        """Returns the message for an unknown kind.
+
+        It distinguishes a typo from CRDs that are not installed.
+        """
         group = api_version.rpartition("/")[0]
         known = list(self._discovered())
         in_group = [resource for resource in known if resource.group == group]
         if group == OWN_GROUP and not in_group:
             return refusals.not_installed(self.origin, f"{api_version} {kind}")
         message = f"{self.origin} does not know {api_version} {kind}"
-        by_name = {name: resource for resource in (*known, *in_group) for name in resource.names}
-        if close := difflib.get_close_matches(kind.lower(), by_name, n=1, cutoff=0.8):
-            meant = by_name[close[0]]
-            return f"{message}; did you mean {meant.api_version} {meant.kind}?"
+        by_name: dict[str, Resource] = {}
+        for resource in (*known, *in_group):  # The manifest's own group comes last, so its names win.
+            by_name.update(dict.fromkeys(resource.names, resource))
+        if similar := difflib.get_close_matches(kind.lower(), by_name, n=1, cutoff=0.8):
+            suggestion = by_name[similar[0]]
+            return f"{message}; did you mean {suggestion.api_version} {suggestion.kind}?"
         if group == OWN_GROUP:
-            return f"{message}; the installed CRDs are {', '.join(sorted(each.kind for each in in_group))}"
+            installed_kinds = sorted(resource.kind for resource in in_group)
+            return f"{message}; the installed CRDs are {', '.join(installed_kinds)}"
         return message
 
     def _discovered(self) -> Iterator[Resource]:
-        """All resources, in preferred versions; those of a group that does not answer are left out, as one
-        broken extension API must not hide the rest."""
+        """Yields all resources in their preferred versions.
+
+        A group that does not respond is skipped, because one broken extension API must not hide the rest.
+        """
         yield from self._group(*CORE)
         groups = self.get("/apis").get("groups", [])
-        for group in sorted(groups, key=lambda each: each["name"] != OWN_GROUP):
+        for group in sorted(groups, key=lambda api_group: api_group["name"] != OWN_GROUP):
             yield from self._group(group["name"], group["preferredVersion"]["version"])
 
     def _group(self, group: str, version: str) -> list[Resource]:
@@ -288,64 +310,65 @@ class Kube:
 
 
 def connect(kubeconfig: Path | None, context: str | None, *, origin: str = "") -> Kube:
-    """Opens the cluster of a kubeconfig (default: KUBECONFIG, ~/.kube/config), raising CliError.
+    """Connects to the cluster of a kubeconfig (default: KUBECONFIG, ~/.kube/config). Raises CliError.
 
-    Its namespace is the context's, else `faultlab`.
+    The client's default namespace is that of the context, or else `faultlab`.
     """
     try:
-        chosen = Configured(kubeconfig).context(context)
+        kube_context = Configured(kubeconfig).context(context)
     except KubeconfigError as error:
         raise CliError(str(error)) from error
-    namespace = chosen.namespace or DEFAULT_NAMESPACE
-    kube = Kube(http_client(chosen), namespace, origin or f"context {chosen.name}")
-    kube.chosen = chosen
-    given = (("kubeconfig", kubeconfig), ("context", context))
-    options = "".join(f" --{name} {shlex.quote(str(value))}" for name, value in given if value)
+    namespace = kube_context.namespace or DEFAULT_NAMESPACE
+    kube = Kube(http_client(kube_context), namespace, origin or f"context {kube_context.name}")
+    kube.chosen = kube_context
+    flags = (("kubeconfig", kubeconfig), ("context", context))
+    options = "".join(f" --{name} {shlex.quote(str(value))}" for name, value in flags if value)
     kube.kubectl, kube.options = f"kubectl{options}", options or " --world kubernetes"
     return kube
 
 
 def check_name(name: str) -> str:
-    """Raises CliError for a name that would change the meaning of a URL: the pod `..` is its namespace."""
+    """Returns the name.
+
+    Raises CliError if it would change the meaning of a URL, as the pod name `..` would.
+    """
     if name in (".", "..") or "/" in name or "%" in name or not name.isprintable():
         raise CliError(f"{name[:100]!r} is not a valid name: use lower-case letters, digits, '-' and '.'")
     return name
 
 
 def pod_proxy(namespace: str, pod: str, port: int, path: str) -> str:
-    """The API server's path to a pod's HTTP port: the only way in from outside."""
+    """Returns the API server path that proxies to `path` on a pod's HTTP port."""
     return f"/api/v1/namespaces/{namespace}/pods/{pod}:{port}/proxy/{path.lstrip('/')}"
 
 
 def _instead(wanted: str, known: set[str]) -> str:
-    """Suggests alternatives: everything, where that is not too much to read."""
+    """Returns a hint for an unknown resource name: all known names if they are few, or else similar ones."""
     if len(known) <= MAX_LISTED:
         return f"there are {', '.join(sorted(known))}"
-    close = difflib.get_close_matches(wanted, known)
-    meant = f"did you mean {' or '.join(close)}? " if close else ""
-    return f"{meant}`kubectl api-resources` lists all {len(known)}"
+    similar = difflib.get_close_matches(wanted, known)
+    suggestion = f"did you mean {' or '.join(similar)}? " if similar else ""
+    return f"{suggestion}`kubectl api-resources` lists all {len(known)}"
 
 
 def _resources(discovery: Document, group: str, version: str) -> list[Resource]:
-    return [
-        Resource(
-            group=group,
-            version=version,
-            plural=item["name"],
-            kind=item["kind"],
-            namespaced=item["namespaced"],
-            names=frozenset(
-                name.lower()
-                for name in (
-                    item["name"],
-                    item.get("singularName") or item["kind"],
-                    item["kind"],
-                    *item.get("shortNames", ()),
-                )
-            ),
-            singular=item.get("singularName") or item["kind"].lower(),
-            categories=frozenset(item.get("categories", ())),
+    resources: list[Resource] = []
+    for api_resource in discovery.get("resources", []):
+        plural = api_resource["name"]
+        if "/" in plural:  # A subresource, such as pods/log.
+            continue
+        kind, singular = api_resource["kind"], api_resource.get("singularName")
+        names = (plural, singular or kind, kind, *api_resource.get("shortNames", ()))
+        resources.append(
+            Resource(
+                group=group,
+                version=version,
+                plural=plural,
+                kind=kind,
+                namespaced=api_resource["namespaced"],
+                names=frozenset(name.lower() for name in names),
+                singular=singular or kind.lower(),
+                categories=frozenset(api_resource.get("categories", ())),
+            )
         )
-        for item in discovery.get("resources", [])
-        if "/" not in item["name"]
-    ]
+    return resources

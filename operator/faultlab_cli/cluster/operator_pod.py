@@ -29,43 +29,45 @@ KEY_SECRET = "faultlab-agent"
 SELECTOR = f"app.kubernetes.io/name={NAME}"
 REQUEST_TIMEOUT_S = 5.0
 PAUSE_S = 0.25
-"""The retry interval."""
 FIRST_PAUSES_S = 0.05
 """The interval at the beginning of a wait: the operator of a new embedded world is about to be ready."""
 READY_TIMEOUT_S = 180.0
-"""An operator that is starting is waited for this long. On a busy machine it can need over a minute."""
+"""How long to wait for an operator that is starting. On a busy machine it can need over a minute."""
 ANNOUNCE_WAIT_AFTER_S = 3.0
-"""A shorter wait is not worth a line."""
+"""A wait for the operator is only reported once it has lasted this long."""
 FETCH_SILENCE_S = 60.0
-"""Longer than an operator takes to be replaced by a rollout."""
+"""How long a download may make no progress. It is longer than a rollout takes to replace the operator."""
 FETCH_TIMEOUT = httpx.Timeout(10.0, connect=5.0)
 RANGE_NOT_SATISFIABLE = 416
 HOPELESS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "CreateContainerConfigError"})
-"""Reasons of a waiting container that time alone does not mend."""
+"""The reasons for which a container waits that do not go away by themselves."""
 
 
 class OperatorAway(CliError):
-    """No operator answers now; the message says what its pods are doing. Another attempt may succeed, and
-    `OperatorPod.await_ready` says what to do if none does."""
+    """No operator responds at the moment. The message says what its pods are doing.
+
+    Another attempt may succeed. If none does, `OperatorPod.await_ready` suggests a remedy.
+    """
 
 
 @dataclass(frozen=True)
 class _Observation:
-    """The operator's pods as they are seen now."""
+    """The current state of the operator's pods."""
 
     ready: str | None
-    """The pod to ask."""
+    """The name of a pod that can take requests, or None."""
     state: str = ""
     """Describes the problem if no operator is available."""
     advice: str = ""
     """The suggested remedy."""
     hopeless: bool = False
+    """Whether waiting will not solve the problem."""
     namespaces: tuple[str, ...] = field(default=())
     """The namespaces that the operator serves; empty means all."""
 
 
 class _Part:
-    """A partial download next to its destination; knows of which version (ETag) it is a part."""
+    """A partially downloaded file next to its destination, and the version (ETag) that it belongs to."""
 
     def __init__(self, target: Path) -> None:
         self.file = target.with_name(f".{target.name}.part")
@@ -79,13 +81,17 @@ class _Part:
         return self.file.stat().st_size if self.file.exists() else 0
 
     def headers(self) -> dict[str, str]:
-        """Asks for the rest, if it is of the same version; never packed: then it has no rest."""
-        ask = {"Accept-Encoding": "identity"}
-        if self._tag and (have := self.size()):
-            ask |= {"Range": f"bytes={have}-", "If-Range": self._tag}
-        return ask
+        """Returns the request headers that resume the download if the file's version is unchanged.
+
+        They rule out compression, because a compressed response cannot be resumed.
+        """
+        request_headers = {"Accept-Encoding": "identity"}
+        if self._tag and (size := self.size()):
+            request_headers |= {"Range": f"bytes={size}-", "If-Range": self._tag}
+        return request_headers
 
     def take(self, response: httpx.Response) -> None:
+        """Appends the response's body to the file. Starts over unless it continues the same version."""
         tag = str(response.headers.get("ETag", ""))
         if response.status_code != httpx.codes.PARTIAL_CONTENT or tag != self._tag:
             self.drop()
@@ -96,7 +102,7 @@ class _Part:
 
 
 class OperatorPod:
-    """The operator of one lab."""
+    """A client for the operator of one lab."""
 
     def __init__(self, kube: Kube, lab_namespace: str = DEFAULT_LAB_NAMESPACE) -> None:
         self._kube = kube
@@ -116,13 +122,16 @@ class OperatorPod:
             self._route = None
 
     def check_not_ended(self) -> None:
-        """Raises CliError where it is gone with its whole cluster, and waiting for it is in vain."""
+        """Raises CliError if the operator's whole cluster has ended, so that waiting for it is pointless."""
         if self._kube.has_ended():
             raise CliError(f"{self._kube.origin} has ended")
 
     def get(self, path: str, timeout_s: float = REQUEST_TIMEOUT_S) -> httpx.Response:
-        """The answer from the operator's own port; raises OperatorAway, or ApiError for what the operator
-        itself refuses (404: there is no such thing) and for missing permissions."""
+        """Sends a GET request to the operator's port.
+
+        Raises OperatorUnavailable if no operator responds. Raises ApiError if the operator itself refuses the
+        request (such as with 404), or a permission is missing.
+        """
         route = self._find_route()
         with self._translate_errors(route):
             response = route.client.request("GET", route.path(path), headers=PROGRAM, timeout=timeout_s)
@@ -133,7 +142,10 @@ class OperatorPod:
     def stream(
         self, path: str, *, headers: dict[str, str], timeout: httpx.Timeout
     ) -> Iterator[httpx.Response]:
-        """A long answer, as `Kube.stream` gives it; raises as `get` does, also while it is read."""
+        """Yields a streaming response, like `Kube.stream`.
+
+        Raises the errors of `get`, also while it is read.
+        """
         route = self._find_route()
         with (
             self._translate_errors(route),
@@ -145,16 +157,19 @@ class OperatorPod:
             yield response
 
     def await_ready(self, notify: Callable[[str], None]) -> tuple[str, ...]:
-        """Waits until there is one, reporting progress; returns the namespaces that it serves (none: all).
-        Raises CliError on a timeout or a permanent failure."""
-        begun = time.monotonic()
+        """Waits until an operator pod is ready, and reports progress to `notify`.
+
+        Returns the namespaces that the operator serves; an empty tuple means all. Raises CliError on a
+        timeout or a permanent failure.
+        """
+        started_at = time.monotonic()
         reported = ""
         while True:
             observation = self._observe()
             if observation.ready:
                 self._pod = observation.ready
                 return observation.namespaces
-            waited_s = time.monotonic() - begun
+            waited_s = time.monotonic() - started_at
             if observation.hopeless or waited_s > READY_TIMEOUT_S:
                 raise CliError(f"{observation.state}{observation.advice}")
             if waited_s > ANNOUNCE_WAIT_AFTER_S and observation.state != reported:
@@ -171,27 +186,28 @@ class OperatorPod:
             return None
 
     def fetch(self, path: str, target: Path, token: str | None = None) -> None:
-        """Downloads a file; the target is there whole or not at all.
+        """Downloads a file to `target`, which appears either complete or not at all.
 
-        A connection that breaks off is taken up again where it ended. Raises CliError once
-        FETCH_SILENCE_S have brought nothing.
+        A download that breaks off is resumed. Raises CliError after FETCH_SILENCE_S without progress.
         """
-        part = _Part(target)
+        download = _Part(target)
         headers = {TOKEN_HEADER: token} if token else {}
         last_contact = time.monotonic()
         while True:
-            before = part.size()
+            size_before = download.size()
             try:
-                with self.stream(path, headers=headers | part.headers(), timeout=FETCH_TIMEOUT) as response:
-                    part.take(response)
-                part.file.rename(target)
+                with self.stream(
+                    path, headers=headers | download.headers(), timeout=FETCH_TIMEOUT
+                ) as response:
+                    download.take(response)
+                download.file.rename(target)
                 return
             except (OperatorAway, Unreachable, ApiError) as error:
                 if isinstance(error, ApiError) and error.http_status == RANGE_NOT_SATISFIABLE:
-                    part.drop()
+                    download.drop()
                 elif isinstance(error, ApiError) and not _is_passing(error):
                     raise
-                if part.size() > before:
+                if download.size() > size_before:
                     last_contact = time.monotonic()
                 if time.monotonic() - last_contact > FETCH_SILENCE_S:
                     raise CliError(f"{target.name} could not be fetched: {error}") from error
@@ -199,7 +215,10 @@ class OperatorPod:
             time.sleep(PAUSE_S)
 
     def _find_route(self) -> OperatorRoute:
-        """Keeps a working route as long as its pod, so only one request waits for a blocked proxy."""
+        """Returns a route to a ready operator pod. Raises OperatorUnavailable if there is no such pod.
+
+        A working route is kept as long as its pod, so that only one request waits for a blocked proxy.
+        """
         if self._pod is None:
             observation = self._observe()
             if observation.ready is None:
@@ -212,7 +231,7 @@ class OperatorPod:
 
     @contextmanager
     def _translate_errors(self, route: OperatorRoute) -> Iterator[None]:
-        """Forgets the pod where it may be another one by now, and raises OperatorAway for that."""
+        """Turns errors that a replaced pod would cause into OperatorUnavailable, and forgets the pod."""
         try:
             yield
         except (ApiError, Unreachable) as error:
@@ -225,31 +244,32 @@ class OperatorPod:
 
     def _observe(self) -> _Observation:
         pods = self._pods(f"/api/v1/namespaces/{self.lab_namespace}/pods")
-        standing = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
-        for pod in standing:
+        live_pods = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
+        for pod in live_pods:
             if _is_ready(pod):
                 return _Observation(pod["metadata"]["name"], namespaces=_served(pod))
         if pods:
             states = ", ".join(_state(pod, self._kube.kubectl) for pod in pods)
-            hopeless = bool(standing) and all(_waiting(pod)[0] in HOPELESS for pod in standing)
+            is_permanent = bool(live_pods) and all(_waiting(pod)[0] in HOPELESS for pod in live_pods)
             text = f"no operator is ready in namespace {self.lab_namespace}: {states}"
             advice = (
                 f"; `{self._kube.kubectl} describe pods -n {self.lab_namespace} -l {SELECTOR}` shows details"
             )
-            return _Observation(None, text, advice, hopeless)
+            return _Observation(None, text, advice, is_permanent)
         return self._explain_absence()
 
     def _explain_absence(self) -> _Observation:
-        """Explains why there is no operator pod: not installed, installed elsewhere, or kept from being
-        made."""
-        where = f"no operator runs in namespace {self.lab_namespace} of {self._kube.origin}"
+        """Explains why there is no operator pod: not installed, installed elsewhere, or prevented from
+        starting.
+        """
+        problem = f"no operator runs in namespace {self.lab_namespace} of {self._kube.origin}"
         path = f"/apis/apps/v1/namespaces/{self.lab_namespace}/deployments/{NAME}"
         deployment = _or_none(lambda: self._kube.find(path))
         if deployment is not None:
             if deployment.get("spec", {}).get("replicas") == 0:
                 scale = f"{self._kube.kubectl} scale deploy/{NAME} -n {self.lab_namespace} --replicas=1"
                 return _Observation(
-                    None, f"{where}: its Deployment is scaled to 0", f"; `{scale}`", hopeless=True
+                    None, f"{problem}: its Deployment is scaled to 0", f"; `{scale}`", hopeless=True
                 )
             causes = [
                 str(condition.get("message"))
@@ -257,28 +277,32 @@ class OperatorPod:
                 if condition["type"] == "ReplicaFailure" and condition["status"] == "True"
             ]
             return _Observation(
-                None, f"{where}: {'; '.join(causes) or 'its Deployment has not created a pod yet'}"
+                None, f"{problem}: {'; '.join(causes) or 'its Deployment has not created a pod yet'}"
             )
-        elsewhere = _or_none(lambda: self._pods("/api/v1/pods")) or []
-        if elsewhere:
-            namespaces = ", ".join(sorted({pod["metadata"]["namespace"] for pod in elsewhere}))
+        other_pods = _or_none(lambda: self._pods("/api/v1/pods")) or []
+        if other_pods:
+            namespaces = ", ".join(sorted({pod["metadata"]["namespace"] for pod in other_pods}))
             return _Observation(
-                None, where, f"; there is one in {namespaces}: --lab-namespace NAME", hopeless=True
+                None, problem, f"; there is one in {namespaces}: --lab-namespace NAME", hopeless=True
             )
-        return _Observation(None, where, f". {INSTALL}", hopeless=True)
+        return _Observation(None, problem, f". {INSTALL}", hopeless=True)
 
     def _pods(self, path: str) -> list[Document]:
         return self._kube.items(path, params={"labelSelector": SELECTOR})
 
 
 def _is_passing(error: ApiError) -> bool:
-    """The pod is gone, not reached or not ready: not the operator's own refusal, nor a permission's."""
+    """Returns whether the error means that the pod is gone, unreachable or not ready.
+
+    That excludes the operator's own refusals, and missing permissions.
+    """
     return error.http_status >= 500 or error.reason == "NotFound"
 
 
 def _is_ready(pod: Document) -> bool:
     status = pod.get("status", {})
-    ready = any(c["type"] == "Ready" and c["status"] == "True" for c in status.get("conditions", []))
+    conditions = status.get("conditions", [])
+    ready = any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
     return status.get("phase") == "Running" and ready
 
 
@@ -291,7 +315,7 @@ def _served(pod: Document) -> tuple[str, ...]:
 
 
 def _state(pod: Document, kubectl: str) -> str:
-    """`faultlab-operator-x is Pending (ImagePullBackOff: Back-off pulling image ...)`."""
+    """Describes a pod that is not ready, as in `faultlab-operator-x is Pending (ImagePullBackOff: ...)`."""
     status, name = pod.get("status", {}), pod["metadata"]["name"]
     if "deletionTimestamp" in pod["metadata"]:
         return f"{name} is ending"
@@ -302,8 +326,8 @@ def _state(pod: Document, kubectl: str) -> str:
         return f"{name} has crashed (restarts: {_restarts(pod)}; `{logs}` says why)"
     if not reason:
         for condition in status.get("conditions", []):
-            reported = condition.get("message") and condition.get("reason") != "ContainersNotReady"
-            if condition["status"] == "False" and reported:
+            is_informative = condition.get("message") and condition.get("reason") != "ContainersNotReady"
+            if condition["status"] == "False" and is_informative:
                 reason, message = condition.get("reason", condition["type"]), condition["message"]
                 break
     if not reason:
@@ -312,7 +336,7 @@ def _state(pod: Document, kubectl: str) -> str:
 
 
 def _waiting(pod: Document) -> tuple[str, str]:
-    """Reason and message of the first container that waits, or empty texts."""
+    """Returns the reason and the message of the first waiting container, or two empty strings."""
     status = pod.get("status", {})
     for container in [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]:
         if waiting := container.get("state", {}).get("waiting"):
@@ -326,7 +350,7 @@ def _restarts(pod: Document) -> int:
 
 
 def _or_none(ask: Callable[[], T]) -> T | None:
-    """Makes an optional request that only improves a message: None where it may not be asked."""
+    """Makes an optional request that only improves a message. Returns None if the server refuses it."""
     try:
         return ask()
     except ApiError:

@@ -47,7 +47,10 @@ class OperatorRoute:
         return path if self.is_forwarded else pod_proxy(self._namespace, self.pod, PORT, path)
 
     def describe_failure(self, error: CliError) -> str:
-        """Explains a failed request. `error` would call a port-forward's local port an API server."""
+        """Explains a failed request.
+
+        The message of `error` would call a port-forward's local port an API server.
+        """
         if self.is_forwarded and isinstance(error, Unreachable):
             return f"the port-forward to pod {self.pod} failed: {self._forward_error or 'no answer'}"
         return self.problem or str(error)
@@ -58,7 +61,10 @@ class OperatorRoute:
         self._resources.close()
 
     def _answers(self, timeout_s: float) -> bool:
-        """A refusal counts as an answer: the next request gets it too, and reports it."""
+        """Returns whether the operator responds on the current route.
+
+        A refusal counts as a response: the next request gets the same refusal, and reports it.
+        """
         try:
             self.client.request("GET", self.path(_HEALTH_PATH), headers=PROGRAM, timeout=timeout_s)
         except Unreachable:
@@ -68,7 +74,10 @@ class OperatorRoute:
         return True
 
     def _try_port_forward(self) -> None:
-        """If that fails too, requests go to the proxy, since the operator may only have been slow."""
+        """Switches to a port-forward if that reaches the operator.
+
+        Otherwise requests keep going to the proxy, since the operator may only have been slow.
+        """
         # These import aiohttp, which is slow.
         from faultlab_cli.cluster.remote import Forwarder, api_server
         from faultlab_kube.remote.client import PodName

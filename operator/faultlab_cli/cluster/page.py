@@ -1,4 +1,4 @@
-"""The link to the lab's page, with the token that lets its reader do things from there."""
+"""Builds the link to the lab's web UI, with the token that authorizes actions there."""
 
 import contextlib
 from collections.abc import Callable
@@ -14,8 +14,10 @@ from faultlab_embedded.world import WorldInfo
 
 
 def page_in(world: WorldInfo, notify: Callable[[str], None] | None = None) -> str:
-    """Returns the URL of the embedded world's page. With `notify`, one that has just started is given time to
-    serve it."""
+    """Returns the URL of the embedded world's web UI.
+
+    If `notify` is given, first waits until the operator is ready, and reports progress to `notify`.
+    """
     kube = connect(Path(world.kubeconfig), None)
     if notify is not None:
         OperatorPod(kube).await_ready(notify)
@@ -23,8 +25,9 @@ def page_in(world: WorldInfo, notify: Callable[[str], None] | None = None) -> st
 
 
 def page_of(operator: OperatorPod) -> str | None:
-    """Returns the page URL that this cluster's operator reports; None where it does not know, or is an older
-    one."""
+    """Returns the URL of the web UI as the operator reports it, or None if the operator does not know it or
+    is too old.
+    """
     with contextlib.suppress(CliError, msgspec.DecodeError):
         page = msgspec.json.decode(operator.get("/v1/lab").content, type=Lab).page
         return _with_token(operator, page) if page else None
@@ -32,6 +35,6 @@ def page_of(operator: OperatorPod) -> str | None:
 
 
 def _with_token(operator: OperatorPod, page: str) -> str:
-    """The link has no token if the user may not read the key."""
+    """Appends the token to the URL. Returns the URL unchanged if the user may not read the key."""
     token = operator.read_token()
     return f"{page}#token={token}" if token else page

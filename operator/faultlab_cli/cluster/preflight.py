@@ -14,7 +14,10 @@ SCENARIO_KINDS = "/apis/faultlab.dev/v1alpha1"
 
 
 def prepare(kube: Kube, operator: OperatorPod, namespace: str, notify: Callable[[str], None]) -> None:
-    """Checks CRDs, operator and namespace, which is made where there is none; raises CliError."""
+    """Checks the CRDs, the operator and the namespace, and creates the namespace if needed.
+
+    Raises CliError.
+    """
     try:
         kube.get(SCENARIO_KINDS)
     except ApiError as error:
@@ -31,7 +34,10 @@ def prepare(kube: Kube, operator: OperatorPod, namespace: str, notify: Callable[
 
 
 def _ensure_namespace(kube: Kube, namespace: str) -> None:
-    """A user who may not read namespaces is not stopped: the operator reports later what is missing."""
+    """Creates the namespace, or checks that the existing one allows faults. Raises CliError.
+
+    A user who may not read namespaces is not stopped: the operator reports later what is missing.
+    """
     try:
         found = kube.find(f"/api/v1/namespaces/{namespace}")
     except ApiError as error:

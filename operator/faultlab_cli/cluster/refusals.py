@@ -42,7 +42,9 @@ def _renewal(origin: str) -> str:
 
 
 def refused(http_status: int, status: dict[str, Any], origin: str) -> str:
-    """The server's own message, or a clearer one for credentials and permissions."""
+    """Returns the message for a refused request: the server's own, or a clearer one for credentials and
+    permissions.
+    """
     message = str(status.get("message") or f"the API server answered {http_status}")
     if http_status == 401:
         return (
@@ -52,7 +54,8 @@ def refused(http_status: int, status: dict[str, Any], origin: str) -> str:
     if http_status == 403 and (match := FORBIDDEN.search(message)):
         return _forbidden(match, origin)
     if http_status in (403, 502, 504) and not status.get("reason"):
-        # Not Kubernetes' own answer. What a gateway says, such as "forbidden", explains nothing by itself.
+        # Kubernetes did not send this response. A gateway's text, such as "forbidden", explains nothing by
+        # itself.
         return f"a request to {origin} failed with HTTP {http_status}: {message}"
     return with_fields(message)
 

@@ -14,35 +14,37 @@ from faultlab_kube.remote.client import ApiServer, PodName, RemoteError, listen
 
 
 def api_server(kube: Kube) -> ApiServer:
-    """The same cluster with the same credentials, for connections that stay open."""
-    chosen = kube.chosen
-    if chosen is None:
+    """Returns the address and credentials of the client's cluster, for exec and port-forward connections."""
+    kube_context = kube.chosen
+    if kube_context is None:
         raise CliError(f"{kube.origin} has no kubeconfig to open connections with")
-    url = chosen.cluster["server"]
-    context = tls(chosen) if url.startswith("https") else None
+    url = kube_context.cluster["server"]
+    context = tls(kube_context) if url.startswith("https") else None
 
-    unusable = f"the credentials of {kube.origin} cannot be used"
+    error_prefix = f"the credentials of {kube.origin} cannot be used"
     try:
-        credential = authorization(chosen.user, chosen.user_now, context, chosen.cluster)
+        credential = authorization(kube_context.user, kube_context.user_now, context, kube_context.cluster)
         # A plugin may prompt, so it first runs before `exec` takes over the terminal.
-        last = credential()
+        last_credential = credential()
     except CredentialsError as error:
-        raise CliError(f"{unusable}: {error}") from error
+        raise CliError(f"{error_prefix}: {error}") from error
 
     def log_in(refused: Credential | None = None) -> Mapping[str, str]:
-        nonlocal last
+        nonlocal last_credential
         try:
-            last = credential(refused)
+            last_credential = credential(refused)
         except CredentialsError as error:
-            raise RemoteError(f"{unusable}: {error}") from error
-        return {"Authorization": last.header} if last.header else {}
+            raise RemoteError(f"{error_prefix}: {error}") from error
+        return {"Authorization": last_credential.header} if last_credential.header else {}
 
-    proxy = chosen.cluster.get("proxy-url") or None
-    return ApiServer(url, log_in, context, proxy, impersonation(chosen.user), renew=lambda: log_in(last))
+    proxy = kube_context.cluster.get("proxy-url") or None
+    return ApiServer(
+        url, log_in, context, proxy, impersonation(kube_context.user), renew=lambda: log_in(last_credential)
+    )
 
 
 class Forwarder:
-    """Local ports that lead to pods', for as long as the context lasts."""
+    """Forwards local ports to pods on a background thread, for as long as the context lasts."""
 
     def __init__(self, server: ApiServer) -> None:
         self._server = server
@@ -64,10 +66,13 @@ class Forwarder:
     def port(
         self, pod: PodName, port: int, *, local_port: int = 0, failed: Callable[[str], None]
     ) -> Iterator[int]:
-        """A loopback port that leads to the pod's; `failed` receives the reason when a connection fails."""
-        listening = listen(self._server, pod, port, local_port=local_port, failed=failed)
-        local = asyncio.run_coroutine_threadsafe(listening.__aenter__(), self._loop).result()
+        """Yields a loopback port that leads to the pod's `port`.
+
+        `on_failure` receives why a connection failed.
+        """
+        listener = listen(self._server, pod, port, local_port=local_port, failed=failed)
+        bound_port = asyncio.run_coroutine_threadsafe(listener.__aenter__(), self._loop).result()
         try:
-            yield local
+            yield bound_port
         finally:
-            asyncio.run_coroutine_threadsafe(listening.__aexit__(None, None, None), self._loop).result()
+            asyncio.run_coroutine_threadsafe(listener.__aexit__(None, None, None), self._loop).result()

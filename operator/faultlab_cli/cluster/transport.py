@@ -39,8 +39,10 @@ class _Authorized(httpx.Auth):
 
 
 def http_client(chosen: Chosen) -> httpx.Client:
-    """Creates an HTTP client for the context's cluster. Raises CliError for credentials that cannot be used;
-    a plugin is asked with the first request, which then raises CredentialsError."""
+    """Creates an HTTP client for the context's cluster. Raises CliError for unusable credentials.
+
+    A credentials plugin only runs with the first request, which raises CredentialsError if the plugin fails.
+    """
     context = tls(chosen)
     try:
         return httpx.Client(
@@ -61,15 +63,18 @@ def http_client(chosen: Chosen) -> httpx.Client:
 def tls(chosen: Chosen) -> ssl.SSLContext:
     """Configures TLS with the trusted CAs and the client certificate. Raises CliError."""
 
-    def trusted() -> ssl.SSLContext:
+    def create_default_context() -> ssl.SSLContext:
         return httpx.create_ssl_context(trust_env=_trusts_environment(chosen))
 
     try:
-        return encryption(chosen.cluster, chosen.user, trusted)
+        return encryption(chosen.cluster, chosen.user, create_default_context)
     except (OSError, ValueError) as error:
         raise CliError(f"the credentials of context {chosen.name} cannot be used: {error}") from error
 
 
 def _trusts_environment(chosen: Chosen) -> bool:
-    """Whether variables say which proxy and certificates to use: not for a cluster of this machine."""
+    """Returns whether environment variables may set the proxy and the CAs.
+
+    For a loopback server they may not.
+    """
     return urlsplit(chosen.cluster["server"]).hostname not in LOOPBACK

@@ -1,3 +1,6 @@
-"""The commands of `faultlab`, by subject. They import late to keep start-up fast. Arguments and options are
-here, the work is in modules that a command imports when it runs: the top of these files imports typer and the
-options, no rich and no HTTP."""
+"""The commands of `faultlab`, by subject.
+
+These modules define the arguments and options. The work is done in modules that a command imports when it
+runs, which keeps start-up fast: at the top, these files import typer and the options, but neither rich nor
+HTTP.
+"""

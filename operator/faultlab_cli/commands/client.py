@@ -98,7 +98,7 @@ def check(
 ) -> None:
     """Try a client without faults, and name its mistake. Exits 0 only if it works."""
     from faultlab.contract.own_client import DEFAULT_FILE
-    from faultlab_cli.own_client import check as trying
+    from faultlab_cli.own_client import check as client_check
     from faultlab_cli.own_client.new import SCENARIO_FILE
 
     if file is None and not (members or workload) and Path(SCENARIO_FILE).exists():
@@ -107,11 +107,11 @@ def check(
         if settings or include or secrets or (file and client):
             raise CliError("--set, --include, --secret and a second file need a scenario: name it first")
         file = file or client or Path(DEFAULT_FILE)
-        guessed = trying.workload_of(file) if workload is None else _known(workload)
-        works = trying.try_here(
+        chosen_workload = client_check.workload_of(file) if workload is None else _known(workload)
+        works = client_check.try_here(
             file,
-            guessed,
-            trying.members_of(members or ()),
+            chosen_workload,
+            client_check.members_of(members or ()),
             timeout_s,
             lambda line: typer.echo(escape_controls(line)),
         )
@@ -130,7 +130,7 @@ def check(
     from faultlab_cli.terminal.console import PipedConsole
     from faultlab_cli.terminal.documents import Output
 
-    console, place = PipedConsole(), Place(world, namespace, None, context, kubeconfig, lab_namespace)
+    console, target = PipedConsole(), Place(world, namespace, None, context, kubeconfig, lab_namespace)
     request = Request(
         file,
         settings=tuple(settings or ()),
@@ -138,11 +138,11 @@ def check(
         secrets=tuple(secrets or ()),
         tell=partial(console.print, soft_wrap=True, highlight=False),
     )
-    written = request.load()[0]
-    if client is None and not trying.has_its_client(written):
+    original = request.load()[0]
+    if client is None and not client_check.has_its_client(original):
         client = file.parent / DEFAULT_FILE
-    scenario = trying.without_faults(as_requested(written, replace(request, client=client)).document)
-    with world_for([scenario], place, console, open_page=False) as run:
+    scenario = client_check.without_faults(as_requested(original, replace(request, client=client)).document)
+    with world_for([scenario], target, console, open_page=False) as run:
         outcome = run(scenario, out, Papers(None, None, Output.table))
     print_last_screen(console, outcome, verbose=True)  # Its tables show which methods of the client work.
     raise typer.Exit(outcome.exit_code)

@@ -46,17 +46,19 @@ def chaos_mesh(
     from faultlab_cli.convert.chaos_mesh import Converter
     from faultlab_cli.witness.sources import Skipped, read_sources
 
-    sources = [each for file in files for each in read_sources(file)]
+    sources: list[Found | Skipped] = []
+    for file in files:
+        sources.extend(read_sources(file))
     converter, complete = Converter(_system_reference(system)), True
     results: list[dict[str, Any]] = []
     identities: set[tuple[str, str | None, str]] = set()
-    for found in sources:
-        if isinstance(found, Skipped):
-            complete = complete and not found.has_experiments
-            typer.echo(escape_controls(str(found)), err=True)
+    for source in sources:
+        if isinstance(source, Skipped):
+            complete = complete and not source.has_experiments
+            typer.echo(escape_controls(str(source)), err=True)
             continue
-        title = _title(found)
-        conversion = _converted(converter, found, title)
+        title = _title(source)
+        conversion = _converted(converter, source, title)
         for identity in map(_identity, conversion.manifests):
             if identity in identities:
                 conversion.notes.append(
@@ -67,7 +69,7 @@ def chaos_mesh(
         complete = complete and conversion.complete
         for note in conversion.notes:
             typer.echo(escape_controls(f"{title}: {note}"), err=True)
-    if all(isinstance(each, Skipped) for each in sources):
+    if all(isinstance(source, Skipped) for source in sources):
         raise CliError(f"found no manifest in {', '.join(files)}")
     typer.echo("---\n".join(map(to_yaml, results)), nl=False)
     if results and system is None:
@@ -78,7 +80,10 @@ def chaos_mesh(
 
 
 def _converted(converter: "Converter", found: "Found", title: str) -> "Conversion":
-    """Returns an empty conversion with the reason if the manifest has no equivalent. Raises CliError."""
+    """Converts one manifest. Raises CliError if it is invalid.
+
+    If the manifest has no equivalent, returns an empty conversion with the reason.
+    """
     from faultlab_cli.convert.chaos_mesh import Conversion
     from faultlab_cli.convert.draft import NoEquivalent
 
@@ -98,6 +103,7 @@ def _title(found: "Found") -> str:
 
 
 def _identity(fault: dict[str, Any]) -> tuple[str, str | None, str]:
+    """Returns the kind, namespace and name of a manifest."""
     return fault["kind"], fault["metadata"].get("namespace"), fault["metadata"]["name"]
 
 
@@ -106,8 +112,8 @@ def _system_reference(text: str | None) -> dict[str, str] | None:
 
     if text is None:
         return None
-    given, _, name = text.partition("/")
-    kind = next((each for each in SYSTEMS if each.lower() == given.lower()), None)
+    kind_text, _, name = text.partition("/")
+    kind = next((known_kind for known_kind in SYSTEMS if known_kind.lower() == kind_text.lower()), None)
     if kind is None or not name:
         raise CliError(f"--system {text!r}: write KIND/NAME, with one of {', '.join(SYSTEMS)}")
     return {"kind": kind, "name": name}

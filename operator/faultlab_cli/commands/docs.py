@@ -9,7 +9,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.terminal import browser
 
 MAX_OTHERS: Final = 4
-"""Further places that are named beside the one that is shown."""
+"""How many further matches are listed after the one that is shown."""
 
 
 def _complete(incomplete: str) -> list[str]:
@@ -45,28 +45,29 @@ def docs(
         raise CliError("--text and --serve exclude each other: leave one out")
     if port and not serve:
         raise CliError("--port applies only to --serve: add it, or leave --port out")
-    place, *others = _places(" ".join(topic or ()))
-    built = showing.has_site(place)
+    anchor, *others = _places(" ".join(topic or ()))
+    has_site = showing.has_site(anchor)
     if serve:
-        if not built:
+        if not has_site:
             raise CliError(showing.NOT_BUILT)
-        showing.serve(place, port, browser.browser_at_hand())
+        showing.serve(anchor, port, browser.browser_at_hand())
         return
-    in_browser = built and not text and browser.browser_at_hand()
-    if in_browser and showing.needs_server(place):
-        showing.serve(place, 0, open_browser=True)
+    in_browser = has_site and not text and browser.browser_at_hand()
+    if in_browser and showing.needs_server(anchor):
+        showing.serve(anchor, 0, open_browser=True)
     elif in_browser:
-        showing.open_site(place)
-        typer.echo(f"{showing.address(place)}\nIf the browser cannot read it, add --serve.")
+        showing.open_site(anchor)
+        typer.echo(f"{showing.address(anchor)}\nIf the browser cannot read it, add --serve.")
     else:
-        showing.print_markdown(place)
-        where = showing.address(place) if built else pages.folder() / place.page.path
-        typer.echo(f"\nFrom {where}", err=True)
+        showing.print_markdown(anchor)
+        location = showing.address(anchor) if has_site else pages.folder() / anchor.page.path
+        typer.echo(f"\nFrom {location}", err=True)
     if others:
         typer.echo(f"See also: {', '.join(other.name for other in others[:MAX_OTHERS])}", err=True)
 
 
 def _places(topic: str) -> list[topics.Place]:
+    """Returns where the manual covers the topic, best match first. Raises CliError if it does not."""
     manual = pages.pages(pages.folder())
     if not topic.strip():
         return [topics.home(manual)]
@@ -74,6 +75,6 @@ def _places(topic: str) -> list[topics.Place]:
         raise CliError(f"a topic has at most {topics.MAX_TOPIC} characters; this one has {len(topic)}")
     if found := topics.find(topic, manual):
         return found
-    close = topics.suggestions(topic, manual)
-    advice = f"did you mean {' or '.join(close)}?" if close else "`faultlab docs` shows what it has"
+    similar = topics.suggestions(topic, manual)
+    advice = f"did you mean {' or '.join(similar)}?" if similar else "`faultlab docs` shows what it has"
     raise CliError(f"the manual does not mention {topic!r}; {advice}", code=1)

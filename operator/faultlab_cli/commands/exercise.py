@@ -14,7 +14,7 @@ from faultlab_cli.errors import CliError
 def _complete(incomplete: str) -> list[str]:
     from faultlab.course.exercises import catalogue
 
-    return [each.name for each in catalogue() if each.name.startswith(incomplete)]
+    return [exercise.name for exercise in catalogue() if exercise.name.startswith(incomplete)]
 
 
 def exercise(
@@ -40,15 +40,15 @@ def exercise(
     from faultlab.course.exercises import catalogue
     from faultlab_cli.learn import exercising, listing, progress
 
-    exercises = {each.name: each for each in catalogue()}
+    exercises = {exercise.name: exercise for exercise in catalogue()}
     if name is None:
         if file or once or hint or solution:
             raise CliError("these options apply to one exercise: name it; `faultlab exercise` lists them")
         listing.print_exercises(catalogue(), progress.done("exercises"))
         return
     if name not in exercises:
-        close = difflib.get_close_matches(name, exercises, n=2)
-        advice = f"did you mean {' or '.join(close)}?" if close else "`faultlab exercise` lists them"
+        similar = difflib.get_close_matches(name, exercises, n=2)
+        advice = f"did you mean {' or '.join(similar)}?" if similar else "`faultlab exercise` lists them"
         raise CliError(f"there is no exercise {name!r}; {advice}")
     session = exercising.Session(exercises[name], file or Path(f"{name}.py"))
     if hint or solution:

@@ -81,10 +81,10 @@ def _checks() -> Iterator[str]:
     width = max(map(len, explained())) + 4
     for group in GROUPS:
         yield group
-        for name, each in explained().items():
-            if each.group == group:
-                anomaly = f" Anomaly: {each.check.anomaly}." if each.check.anomaly else ""
-                yield _wrapped(each.check.question + anomaly, width, f"  {name}")
+        for name, explanation in explained().items():
+            if explanation.group == group:
+                anomaly = f" Anomaly: {explanation.check.anomaly}." if explanation.check.anomaly else ""
+                yield _wrapped(explanation.check.question + anomaly, width, f"  {name}")
         yield ""
     yield "`faultlab explain NAME` says more about one."
 
@@ -92,15 +92,17 @@ def _checks() -> Iterator[str]:
 def _check(name: str) -> Iterator[str]:
     from faultlab_cli.reference.checks import by_name
 
-    found = by_name(name)
-    if name != found.check.name:
+    explanation = by_name(name)
+    if name != explanation.check.name:
         yield f"ANOMALY: {name}"
-        yield _wrapped(f"A scenario that expects it passes only if the check {found.check.name} fails.", 4)
+        yield _wrapped(
+            f"A scenario that expects it passes only if the check {explanation.check.name} fails.", 4
+        )
         yield ""
-    yield f"CHECK: {found.check.name}"
-    yield _wrapped(f"{found.check.question} {found.check.details}", 4)
+    yield f"CHECK: {explanation.check.name}"
+    yield _wrapped(f"{explanation.check.question} {explanation.check.details}", 4)
     yield ""
-    for label, text in found.facts():
+    for label, text in explanation.facts():
         yield _wrapped(text.replace("`", ""), 19, f"{label}:")
 
 
@@ -118,8 +120,9 @@ def _field(field: Field, *, recursive: bool) -> Iterator[str]:
     if field.children:
         yield "\nFIELDS:"
     if recursive:
-        for each in field.walk():
-            yield f"{'  ' * (len(each.path) - len(field.path))}{each.name} {_signature(each)}"
+        for descendant in field.walk():
+            indent = "  " * (len(descendant.path) - len(field.path))
+            yield f"{indent}{descendant.name} {_signature(descendant)}"
         return
     for child in field.children.values():
         yield f"  {child.name} {_signature(child)}"
@@ -135,6 +138,7 @@ def _signature(field: Field) -> str:
 
 
 def _about(field: Field) -> Iterator[str]:
+    """Yields the lines with a field's description, default, allowed values and limits."""
     yield _wrapped(field.description, 4)
     facts = {"Default": field.default, "One of": ", ".join(field.values), "Limits": "; ".join(field.limits)}
     yield from (_wrapped(f"{label}: {text}", 4) for label, text in facts.items() if text)

@@ -12,6 +12,7 @@ from faultlab_cli.options import output_option
 from faultlab_cli.terminal.documents import Output, show
 
 if TYPE_CHECKING:
+    from faultlab_embedded.images.build import Build
     from faultlab_embedded.images.folders.builder import Built
     from faultlab_embedded.images.resolver import Resolver
 
@@ -68,7 +69,7 @@ def add(
 
     if name.partition(":")[0] == "faultlab/faultlab":
         raise CliError(f"{name} is the lab's own image: choose another name")
-    if not all("=" in each for each in build_args or ()):
+    if not all("=" in build_arg for build_arg in build_args or ()):
         raise CliError("write --build-arg NAME=VALUE")
     with images.resolving() as resolver:
         from faultlab_embedded.images.folders import indexes
@@ -78,7 +79,7 @@ def add(
         extra = tuple(extra_index_urls or ())
         if not all(map(indexes.is_remote, (index_url, *extra) if index_url else extra)):
             raise CliError("write a package index as a URL, such as https://pypi.example.com/simple")
-        values = dict(each.partition("=")[::2] for each in build_args or ())
+        values = dict(build_arg.partition("=")[::2] for build_arg in build_args or ())
         dockerfile = str(file.resolve()) if file else ""
         folder = Folder(
             str(path.resolve()), dockerfile, target, values, index_url, extra, indexes.of_this_shell()
@@ -163,12 +164,12 @@ def pull(
 
     console = PipedConsole(stderr=True, highlight=False)
     with images.resolving() as resolver:
-        own = [name for name in names or () if name.partition(":")[0] == "faultlab/faultlab"]
+        lab_images = [name for name in names or () if name.partition(":")[0] == "faultlab/faultlab"]
         for name in names or ():
-            if name not in own and not resolver.folders.find(name):
+            if name not in lab_images and not resolver.folders.find(name):
                 resolver.program(name)  # Rejects a misspelled name before any download.
         for name in names or images.library_images(with_findings=everything):
-            if name in own:
+            if name in lab_images:
                 typer.echo(f"{name}: this Python environment; there is nothing to fetch")
                 continue
             if folder := resolver.folders.find(name):
@@ -197,19 +198,25 @@ def prune(
 
     freed = 0
     with resolving() as resolver:
-        of_scenarios = [] if everything else library_images(with_findings=True)
-        needed = [build for found in map(resolver.present, of_scenarios) if found for build in found.builds]
-        added = [] if everything else [_present(resolver, name) for name in resolver.folders.read()]
-        of_folders = [entry for built in added if built for entry in built.entries]
+        scenario_images = [] if everything else library_images(with_findings=True)
+        scenario_builds: list[Build] = []
+        for image in map(resolver.present, scenario_images):
+            if image:
+                scenario_builds.extend(image.builds)
+        folder_images = [] if everything else [_present(resolver, name) for name in resolver.folders.read()]
+        folder_entries: list[Path] = []
+        for built in folder_images:
+            if built:
+                folder_entries.extend(built.entries)
         for entry in resolver.cache.folder_entries():
             size = size_bytes(entry)
-            if entry not in of_folders and resolver.cache.remove(entry):
+            if entry not in folder_entries and resolver.cache.remove(entry):
                 freed += size
         for build in resolver.cache.builds():
             name, size = f"{build.program} {dotted(build.version)}", size_bytes(build.directory)
-            if build in needed:
+            if build in scenario_builds:
                 typer.echo(f"Kept {name}: the lab's scenarios use it (--all removes it)")
-            elif build.directory in of_folders:
+            elif build.directory in folder_entries:
                 typer.echo(f"Kept {name}: an added folder uses it (--all removes it)")
             elif resolver.cache.remove(build.directory):
                 typer.echo(f"Removed {name}")

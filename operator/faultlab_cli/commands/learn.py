@@ -99,7 +99,7 @@ def _list(output: Output) -> None:
     document = {
         "firstPath": contents.first_path,
         "chapters": contents.chapters,
-        "exercises": [{"name": each.name, "title": each.title} for each in catalogue()],
+        "exercises": [{"name": exercise.name, "title": exercise.title} for exercise in catalogue()],
         "done": {"lessons": sorted(done), "exercises": sorted(solved)},
     }
     show(document, output)
@@ -127,7 +127,10 @@ def _search(topic: str, *, has_options: bool) -> None:
 
 
 def _check_scenario(file: str, scenario: str) -> None:
-    """The lesson's own validation cannot do this, because it also runs in a browser, without the library."""
+    """Raises CliError if the scenario that a lesson file's ending names is not in the library.
+
+    The lesson's own validation cannot check this, because it also runs in a browser, without the library.
+    """
     from faultlab_cli.library import SCENARIOS
 
     try:
@@ -154,13 +157,16 @@ def _take(name: str, given: dict[str, str], seed: int | None, *, live: bool) -> 
         _check_scenario(name, lesson.ending.scenario)
     if is_file and lesson.simulated is not None:
         # Only a run finds every wrong field, and an author should hear of them before any question.
-        for each in (settings, lesson.other(settings)):
-            runs.run_of(lesson, each, chosen_seed)
+        for run_settings in (settings, lesson.other(settings)):
+            runs.run_of(lesson, run_settings, chosen_seed)
 
     dialogue = Dialogue()
     try:
         sitting.take(
-            lesson, settings, lambda each: runs.run_of(lesson, each, chosen_seed, live=live), dialogue
+            lesson,
+            settings,
+            lambda run_settings: runs.run_of(lesson, run_settings, chosen_seed, live=live),
+            dialogue,
         )
     except Left:
         dialogue.say("You left before the end, so the lesson is not marked as done.")
@@ -169,5 +175,5 @@ def _take(name: str, given: dict[str, str], seed: int | None, *, live: bool) -> 
         return
     progress.mark_done("lessons", name)
     sitting.offer_variations(lesson, dialogue)
-    if following := listing.next_lesson(play.contents(), progress.done("lessons"), after=name):
-        dialogue.offer(f"Next: {catalogue.load(following).title}", f"faultlab learn {following}")
+    if next_name := listing.next_lesson(play.contents(), progress.done("lessons"), after=name):
+        dialogue.offer(f"Next: {catalogue.load(next_name).title}", f"faultlab learn {next_name}")

@@ -23,12 +23,16 @@ _OUTPUT = output_option("a list of objects with `name`, `about` and, for scenari
 
 
 class _SearchByDefault(TyperGroup):
+    """A command group that treats an unknown subcommand as words to search for."""
+
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         return super().resolve_command(ctx, args if args[0] in self.commands else ["search", *args])
 
 
 def _pattern(word: str) -> str:
-    """Matches words that begin with `word`, and its singular: `partitions` finds `partition`."""
+    """Returns a regex for words that begin with `word` or are its singular, as `partition` is of
+    `partitions`.
+    """
     singular = rf"|{re.escape(word[:-1])}\b" if len(word) > 3 and word[-1] in "sS" else ""
     return rf"(?<!\w)(?:{re.escape(word)}{singular})"
 
@@ -44,30 +48,35 @@ def _has_phrase(text: str, phrase: str) -> bool:
 
 
 def _search(shelf: Shelf, words: Sequence[str]) -> tuple[list[dict[str, str]], list[Concept]]:
-    """Returns the manifests that match, and the manual's explanations.
+    """Returns the manifests that match the words, and the concepts of the manual that explain them.
 
-    A term of the manual finds the scenarios that show it or use that very term, so that `CAP` does not find
-    `capacity`. Other words match the beginnings of words.
+    A term of the manual only finds the scenarios that demonstrate it or use that exact term, so that `CAP`
+    does not find `capacity`. Other words match the beginnings of words.
     """
     phrase = " ".join(words)
-    known = concepts() if shelf is SCENARIOS and words else []
-    explaining = [concept for concept in known if concept.explains(phrase)]
-    found = []
+    all_concepts = concepts() if shelf is SCENARIOS and words else []
+    matching_concepts = [concept for concept in all_concepts if concept.explains(phrase)]
+    entries = []
     for name in shelf.names():
         entry = {"name": name, "about": shelf.line(name)}
         if shelf is SCENARIOS:
             entry["chapter"] = chapter_of(name)
         text = " ".join([*entry.values(), shelf.text(name)])
-        if explaining:
-            matches = any(name in concept.scenarios for concept in explaining) or _has_phrase(text, phrase)
+        if matching_concepts:
+            matches = any(name in concept.scenarios for concept in matching_concepts) or _has_phrase(
+                text, phrase
+            )
         else:
-            terms = [term for concept in known if name in concept.scenarios for term in concept.terms]
+            terms: list[str] = []
+            for concept in all_concepts:
+                if name in concept.scenarios:
+                    terms.extend(concept.terms)
             matches = _mentions(" ".join([text, *terms]), words)
         if matches:
-            found.append(entry)
-    if not explaining and not found:
-        explaining = [concept for concept in known if _mentions(" ".join(concept.terms), words)]
-    return found, explaining
+            entries.append(entry)
+    if not matching_concepts and not entries:
+        matching_concepts = [concept for concept in all_concepts if _mentions(" ".join(concept.terms), words)]
+    return entries, matching_concepts
 
 
 def _print_concepts(explaining: Sequence[Concept], *, err: bool) -> None:
@@ -81,7 +90,9 @@ def _print_table(entries: Sequence[dict[str, str]]) -> None:
     sections = []
     for chapter in (None, *CHAPTERS, OTHER):
         lines = [
-            f"{each['name']:{width}}   {each['about']}" for each in entries if each.get("chapter") == chapter
+            f"{entry['name']:{width}}   {entry['about']}"
+            for entry in entries
+            if entry.get("chapter") == chapter
         ]
         if lines:
             sections.append(
@@ -91,6 +102,7 @@ def _print_table(entries: Sequence[dict[str, str]]) -> None:
 
 
 def _commands(shelf: Shelf, about: str, use: str, names: Callable[[str], list[str]]) -> typer.Typer:
+    """Builds the commands that list, search and show the manifests of one collection."""
     app = typer.Typer(
         help=about,
         cls=_SearchByDefault,
@@ -101,25 +113,25 @@ def _commands(shelf: Shelf, about: str, use: str, names: Callable[[str], list[st
 
     def print_matches(words: Sequence[str], output: Output) -> None:
         words = " ".join(words).split()
-        entries, explaining = _search(shelf, words)
-        _print_concepts(explaining, err=output is not Output.table)
+        entries, matching_concepts = _search(shelf, words)
+        _print_concepts(matching_concepts, err=output is not Output.table)
         if output is not Output.table:
             documents.show(entries, output)
         elif entries:
             _print_table(entries)
             typer.echo(f"\n{use}", err=True)
-        if not entries and not explaining:
+        if not entries and not matching_concepts:
             raise CliError(
                 f"no {shelf.singular} mentions {' '.join(words)!r}; `faultlab {shelf.plural}` lists all", 1
             )
 
     @app.callback()
-    def listed(context: typer.Context, output: Annotated[Output, _OUTPUT] = Output.table) -> None:
+    def list_by_default(context: typer.Context, output: Annotated[Output, _OUTPUT] = Output.table) -> None:
         context.obj = output
         if context.invoked_subcommand is None:
             print_matches((), output)
 
-    # People type this as they do `images list`; as a search it would show just a few.
+    # Users type this by analogy with `images list`. As a search for "list", it would show only a few.
     @app.command("list", hidden=True)
     def list_all(context: typer.Context, output: Annotated[Output | None, _OUTPUT] = None) -> None:
         """List all of them."""

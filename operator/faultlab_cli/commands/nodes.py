@@ -150,7 +150,7 @@ def nodes_under_test(
     docs/build-your-own.md leads through the challenges, and docs/your-own-node.md has the protocol.
     """
     from faultlab.maelstrom.errors import OptionError
-    from faultlab_cli.maelstrom import arguments as reading
+    from faultlab_cli.maelstrom import arguments as parsing
 
     if init:
         from faultlab_cli.maelstrom.starters import write_starter
@@ -162,7 +162,7 @@ def nodes_under_test(
 
         print_list(out or RESULTS, output)
         return
-    given = {
+    options = {
         "workload": workload,
         "node_count": node_count,
         "nodes": nodes,
@@ -181,7 +181,7 @@ def nodes_under_test(
         "max_writes_per_key": max_writes_per_key,
     }
     try:
-        job = reading.job(program, arguments or [], challenge, given)
+        job = parsing.job(program, arguments or [], challenge, options)
         if node_count and nodes is not None:
             typer.echo("--node-count overrides --nodes, as in Maelstrom.", err=True)
         from faultlab_cli.maelstrom.campaign import Campaign, Echo

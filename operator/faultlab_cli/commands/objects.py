@@ -1,4 +1,4 @@
-"""`faultlab get`, `apply`, `delete`, `describe` and `logs`: as kubectl has them."""
+"""`faultlab get`, `apply`, `delete`, `describe` and `logs`, which work like kubectl's."""
 
 from typing import Annotated
 
@@ -44,9 +44,11 @@ def get(
     from faultlab_cli.resources import objects
     from faultlab_cli.terminal.plain import Plain
 
-    place = None if all_namespaces else namespace or kube.namespace
+    target_namespace = None if all_namespaces else namespace or kube.namespace
     words = [kind, *(name or ())]
-    objects.get(kube, Plain(), words, namespace=place, output=output, selector=selector, watch=watch)
+    objects.get(
+        kube, Plain(), words, namespace=target_namespace, output=output, selector=selector, watch=watch
+    )
 
 
 def apply(
@@ -71,9 +73,9 @@ def apply(
     documents = read_checked(filename, destination, warn=Plain(stderr=True).print)
     kube = destination.kube or existing(world, kubeconfig, context)
     notices = Plain(stderr=output is not Output.table)
-    made = objects.apply(kube, notices, documents, namespace=namespace or kube.namespace)
+    applied = objects.apply(kube, notices, documents, namespace=namespace or kube.namespace)
     if output is not Output.table:
-        show(made, output)
+        show(applied, output)
 
 
 def delete(
@@ -107,11 +109,11 @@ def delete(
     from faultlab_cli.resources import objects
     from faultlab_cli.terminal.plain import Plain
 
-    console, place = Plain(), namespace or kube.namespace
+    console, target_namespace = Plain(), namespace or kube.namespace
     if filename:
-        objects.delete_files(kube, console, filename, namespace=place, wait_s=wait)
+        objects.delete_files(kube, console, filename, namespace=target_namespace, wait_s=wait)
     else:
-        objects.delete(kube, console, [str(kind), *(name or ())], namespace=place, wait_s=wait)
+        objects.delete(kube, console, [str(kind), *(name or ())], namespace=target_namespace, wait_s=wait)
 
 
 def describe(

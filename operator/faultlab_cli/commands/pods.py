@@ -1,4 +1,4 @@
-"""`faultlab connect`, `exec` and `port-forward`: into the pods, by way of the API server."""
+"""`faultlab connect`, `exec` and `port-forward`, which reach pods through the API server."""
 
 import re
 from typing import Annotated
@@ -90,17 +90,17 @@ def port_forward(
         raise CliError(f"{port!r} is not a port: use for example 7000 or 6379:7000")
     kube = existing(world, kubeconfig, context)
     target = PodName(namespace or kube.namespace, pod)
-    with Forwarder(api_server(kube)) as forwarder, contextlib.ExitStack() as opened:
-        wanted = int(local or remote)
+    with Forwarder(api_server(kube)) as forwarder, contextlib.ExitStack() as stack:
+        local_port = int(local or remote)
         try:
-            leading = forwarder.port(
+            forward = forwarder.port(
                 target,
                 int(remote),
-                local_port=wanted,
-                failed=lambda why: typer.echo(escape_controls(why), err=True),
+                local_port=local_port,
+                failed=lambda reason: typer.echo(escape_controls(reason), err=True),
             )
-            here = opened.enter_context(leading)
+            bound_port = stack.enter_context(forward)
         except OSError as error:
-            raise CliError(f"cannot listen on local port {wanted}: {error.strerror}") from error
-        typer.echo(f"Forwarding 127.0.0.1:{here} to port {remote} of {pod}; press Ctrl-C to stop.")
+            raise CliError(f"cannot listen on local port {local_port}: {error.strerror}") from error
+        typer.echo(f"Forwarding 127.0.0.1:{bound_port} to port {remote} of {pod}; press Ctrl-C to stop.")
         threading.Event().wait()

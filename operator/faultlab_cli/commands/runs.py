@@ -153,23 +153,23 @@ def run(
     from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole(stderr=output is not Output.table)
-    place = Place(world, namespace, seed, context, kubeconfig, lab_namespace)
+    target = Place(world, namespace, seed, context, kubeconfig, lab_namespace)
     request = Request(
         scenario,
         only,
         tuple(settings or ()),
         locustfile,
-        place.arguments,
+        target.arguments,
         client=client,
         include=tuple(include or ()),
         exclude=tuple(exclude or ()),
         secrets=tuple(secrets or ()),
-        # Each line once, however many scenarios and alternatives get the file.
+        # Prints each line only once, however many scenarios and alternatives get the file.
         tell=cache(partial(console.print, soft_wrap=True, highlight=False)),
     )
     command = RunCommand(
         request=request,
-        place=place,
+        place=target,
         papers=Papers(junit, summary, output),
         console=console,
         out=out,
@@ -252,10 +252,10 @@ def report(
     from faultlab_cli.runs.ci import Papers
     from faultlab_cli.terminal.console import PipedConsole
 
-    papers = Papers(junit, summary, output)
+    ci_reports = Papers(junit, summary, output)
     if name is None and (junit or summary or compare_with):
         raise CliError("--junit, --summary and --compare apply to one run: name its scenario")
-    papers.check()
+    ci_reports.check()
     console = PipedConsole(stderr=output is not Output.table)
     kube = existing(world, kubeconfig, context)
     operator = OperatorPod(kube, lab_namespace)
@@ -263,17 +263,17 @@ def report(
     if name is None:
         reports.list_runs(operator, console, namespace, output)
         return
-    place = namespace or kube.namespace
+    run_namespace = namespace or kube.namespace
     code = reports.fetch(
         operator,
         console,
         name,
-        namespace=place,
+        namespace=run_namespace,
         uid=uid,
         out=out,
         open_page=open_page,
-        papers=papers,
-        page_of=lambda run: reports.address(kube, place, name, run),
+        papers=ci_reports,
+        page_of=lambda run: reports.address(kube, run_namespace, name, run),
         compare_with=compare_with,
         # A CI gate must not pass on the verdict of an older run.
         skip_refused=not exit_code,

@@ -112,18 +112,18 @@ def events(
         pod.await_ready(lambda text: typer.echo(text, err=True))
         return pod
 
-    back_s = event_log.seconds_back(since)
+    since_s = event_log.seconds_back(since)
     marks = None if run is None else event_log.of_run(run, namespace)
     if output is EventsOutput.shiviz:
-        marks = event_log.with_clocks(operator(), back_s, namespace) if marks is None else marks
+        marks = event_log.with_clocks(operator(), since_s, namespace) if marks is None else marks
         typer.echo(shiviz_log(marks), nl=False)
         return
-    lines = event_log.printer(PipedConsole(), namespaces=namespace is None and run is None)
-    show = lines if output is EventsOutput.table else event_log.documents(Output(output))
+    print_line = event_log.printer(PipedConsole(), namespaces=namespace is None and run is None)
+    show = print_line if output is EventsOutput.table else event_log.documents(Output(output))
     if marks is not None:
         for mark in marks:
             show(mark)
     elif follow:
-        event_log.following(operator(), back_s, namespace, show, event_log.print_trouble)
+        event_log.following(operator(), since_s, namespace, show, event_log.print_trouble)
     else:
-        event_log.past(operator(), back_s, namespace, show)
+        event_log.past(operator(), since_s, namespace, show)

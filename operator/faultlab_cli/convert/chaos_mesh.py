@@ -31,35 +31,42 @@ from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 _PAUSE: Final = "experiment.chaos-mesh.org/pause"
 _MAX_FAULTS: Final = 64
-"""Of one experiment, which has one for each of its containerNames, or for each port of its hosts."""
+"""The limit for one experiment, which becomes one fault per container name or per port of its hosts."""
 _MAX_REASONS: Final = 5
 _MAX_SCENARIO_NAME: Final = 45
 _SETTLE_MS: Final = 5000
 _LONGEST_RUN_MS: Final = 24 * 3_600_000
 _SPARE_MS: Final = 180_000
-"""A run's time for all but its timeline."""
+"""The time that a run is allowed for everything except its timeline."""
 _PER_FAULT_MS: Final = 5000
-"""The time to prove a fault and its heal."""
+"""The time that it takes to verify that a fault has taken effect and has healed."""
 
 
 class Conversion(NamedTuple):
+    """The result of converting one manifest."""
+
     manifests: list[Document]
     """Faults, or a Scenario."""
     notes: list[str]
-    """How they differ from the source."""
+    """How the resulting manifests differ from the source."""
     complete: bool = True
     """False if a step of a Workflow has no equivalent."""
 
 
 class Converter:
+    """Converts Chaos Mesh manifests one by one, and keeps the names that it generates unique."""
+
     def __init__(self, system: Document | None = None) -> None:
-        """`system` has the pods of all experiments. Without it, their labels find a system."""
+        """`system` refers to the system that has the experiments' pods.
+
+        If it is None, their labels select one.
+        """
         self._system = system
         self._admission = Admission("default")
         self._generated: Counter[tuple[str, str]] = Counter()
 
     def convert(self, document: Document) -> Conversion:
-        """Raises NoEquivalent, or CliError for an invalid manifest."""
+        """Converts one manifest. Raises NoEquivalent, or CliError for an invalid manifest."""
         if document.get("apiVersion") != manifests.API_VERSION:
             raise NoEquivalent(f"its apiVersion is not {manifests.API_VERSION}")
         draft, document = Draft(), manifests.normalized(document)
@@ -77,7 +84,7 @@ class Converter:
         return conversion._replace(notes=list(dict.fromkeys(conversion.notes)))
 
     def _metadata(self, document: Document, draft: Draft) -> Document:
-        """Gives it a name, because `apply` takes no generateName."""
+        """Returns the manifest's metadata with a name, because `apply` does not accept a generateName."""
         check_fields(document, {"metadata": {"generateName": str}}, f"invalid {document['kind']}")
         metadata = dict(document.get("metadata", {}))
         check_rendered([metadata.get(key) for key in ("name", "generateName", "namespace", "labels")])
@@ -112,11 +119,11 @@ class Converter:
             if schedule != converted.schedule.times:
                 draft.notes.append("it begins at once, not at the schedule's first time")
         if duration_ms is None or duration_ms > LONGEST_MS:
-            longest = f"{format_ms(LONGEST_MS)}, the longest duration of a fault"
+            limit_text = f"{format_ms(LONGEST_MS)}, the longest duration of a fault"
             if schedule is None or duration_ms is None:
-                draft.notes.append(f"it ends after {longest}")
+                draft.notes.append(f"it ends after {limit_text}")
             else:
-                draft.notes.append(f"each round lasts {longest}, instead of {format_ms(duration_ms)}")
+                draft.notes.append(f"each round lasts {limit_text}, instead of {format_ms(duration_ms)}")
             duration_ms = LONGEST_MS
         common: Document = {"duration": format_ms(duration_ms)}
         if schedule is not None:
@@ -134,9 +141,9 @@ class Converter:
         return Conversion(faults, draft.notes)
 
     def _scenario(self, document: Document, draft: Draft) -> Conversion:
-        whole_name = document["metadata"]["name"]
-        name = whole_name[:_MAX_SCENARIO_NAME].rstrip("-.")
-        if name != whole_name:
+        full_name = document["metadata"]["name"]
+        name = full_name[:_MAX_SCENARIO_NAME].rstrip("-.")
+        if name != full_name:
             draft.notes.append(f"its name is shortened to {name}")
         system = self._system or {"kind": EXTERNAL_SYSTEM_KIND, "name": _system_name(name)}
         timeline = Timeline(Workflow(document), system, self._validate_step)
@@ -156,10 +163,13 @@ class Converter:
         return Conversion([scenario], notes, timeline.complete)
 
     def _validate_step(self, kind: str, spec: Document) -> None:
-        """A Scenario's CRD leaves its faults' fields unchecked."""
+        """Validates a step as a stand-alone fault, because a Scenario's CRD does not check its faults'
+        fields.
+        """
         self._validate(_manifest(kind, "step", "", {"metadata": {}}, spec))
 
     def _validate(self, manifest: Document) -> None:
+        """Raises NoEquivalent if the lab would refuse the manifest."""
         spec = manifest["spec"]
         namespace = manifest["metadata"].get("namespace")
         if namespace and not re.fullmatch(DNS_LABEL, namespace):
@@ -173,14 +183,14 @@ class Converter:
 
 
 def _system_name(scenario: str) -> str:
-    """A system's name begins with a letter and has no dots."""
+    """Derives a valid system name from a scenario's name: it begins with a letter and has no dots."""
     return scenario.replace(".", "-").lstrip("0123456789-") or "system"
 
 
 def _scenario_spec(timeline: Timeline, system: Document, notes: list[str]) -> Document:
     spec: Document = {
         "load": {"system": dict(system)},
-        "timeline": [each.wire() for each in timeline.entries],
+        "timeline": [entry.wire() for entry in timeline.entries],
     }
     if timeline.final_wait_ms > _SETTLE_MS:
         spec["settle"] = format_ms(timeline.final_wait_ms)
@@ -191,8 +201,8 @@ def _scenario_spec(timeline: Timeline, system: Document, notes: list[str]) -> Do
     else:
         spec["expect"] = [{"check": "acknowledgedWritesKept"}]
         notes.append("the Scenario has the default load and expects acknowledgedWritesKept: add your checks")
-    total_ms = max(each.end_ms for each in timeline.entries) + timeline.final_wait_ms + _SPARE_MS
-    total_ms += _PER_FAULT_MS * sum(each.rounds for each in timeline.entries)
+    total_ms = max(entry.end_ms for entry in timeline.entries) + timeline.final_wait_ms + _SPARE_MS
+    total_ms += _PER_FAULT_MS * sum(entry.rounds for entry in timeline.entries)
     if total_ms > _LONGEST_RUN_MS:
         raise NoEquivalent(
             f"its run would take {format_ms(total_ms)}, and a run takes at most "
@@ -204,6 +214,6 @@ def _scenario_spec(timeline: Timeline, system: Document, notes: list[str]) -> Do
 def _manifest(kind: str, name: str, namespace: str, source: Document, spec: Document) -> Document:
     fields = {"name": name, "namespace": namespace, "labels": source["metadata"].get("labels")}
     metadata = {key: value for key, value in fields.items() if value}
-    # A copy in which no two places share an object, which YAML would write as an alias.
+    # Copy the spec so that no object occurs in it twice, which YAML would write as an alias.
     spec = json.loads(json.dumps(spec))
     return {"apiVersion": API_VERSION, "kind": kind, "metadata": metadata, "spec": spec}

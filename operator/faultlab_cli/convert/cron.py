@@ -26,10 +26,10 @@ _ZONE: Final = re.compile(r"(?:CRON_)?TZ=(\S*) +")
 _UTC_NAMES: Final = ("", "UTC", "Etc/UTC", "GMT", "Etc/GMT", "Local")
 _WHOLE_SECONDS: Final = re.compile(r"(\d{1,7}[hms])+")
 _LONGEST_PERIOD_S: Final = 10**10
-"""Beyond what Go's durations hold."""
+"""More than a Go duration can represent."""
 _LEAP_YEAR: Final = datetime(2024, 1, 1, tzinfo=UTC)
 _DATES_COMPARED: Final = 367
-"""They cover more than a year."""
+"""How many dates of a schedule are compared. So many dates cover more than a year."""
 
 
 def translate(schedule: str) -> str:
@@ -51,6 +51,7 @@ def translate(schedule: str) -> str:
 
 
 def _whole_seconds(schedule: str) -> str:
+    """Cuts the period of an `@every` schedule to whole seconds, at least 1, as robfig/cron does."""
     period = schedule.removeprefix(EVERY).strip()
     exact_s = min(round(seconds(period), 9), _LONGEST_PERIOD_S)
     if _WHOLE_SECONDS.fullmatch(period) and 1 <= exact_s < _LONGEST_PERIOD_S:
@@ -80,13 +81,15 @@ def intervals_ms(schedule: str) -> tuple[float, float]:
         times = [next_time(schedule, _LEAP_YEAR, _LEAP_YEAR)]
         for _ in range(1 if schedule.startswith(EVERY) else 13):  # Months differ in length.
             times.append(next_time(schedule, times[-1], _LEAP_YEAR))
-        intervals = [b - a for a, b in pairwise(times)]
+        intervals = [later - earlier for earlier, later in pairwise(times)]
     else:
         *clock, days, months, weekdays = schedule.split()
         start = _LEAP_YEAR - timedelta(seconds=1)
         daily = CronSim(" ".join([*clock, "* * *"]), start)
         times = list(takewhile(lambda time: time < _LEAP_YEAR + timedelta(days=1), daily))
         dates = islice(CronSim(f"0 0 {days} {months} {weekdays}", start), _DATES_COMPARED)
-        intervals = [b - a for a, b in pairwise(times)]
-        intervals += [b - a - (times[-1] - times[0]) for a, b in pairwise(dates)]
+        intervals = [later - earlier for earlier, later in pairwise(times)]
+        # From the last time of one date to the first time of the next.
+        daily_span = times[-1] - times[0]
+        intervals += [later - earlier - daily_span for earlier, later in pairwise(dates)]
     return min(intervals).total_seconds() * 1000, max(intervals).total_seconds() * 1000

@@ -14,37 +14,40 @@ class NoEquivalent(Exception):
 
 
 def format_ms(milliseconds: float) -> str:
-    """Writes a duration in whole milliseconds, such as 1m30s."""
-    left, written = abs(round(milliseconds)), ""
+    """Formats a duration, rounded to whole milliseconds, such as 1m30s."""
+    remaining_ms, text = abs(round(milliseconds)), ""
     for unit, size in _UNITS_MS.items():
-        count, left = divmod(left, size)
-        written += f"{count}{unit}" if count else ""
-    return ("-" if milliseconds < 0 else "") + (written or "0s")
+        count, remaining_ms = divmod(remaining_ms, size)
+        text += f"{count}{unit}" if count else ""
+    return ("-" if milliseconds < 0 else "") + (text or "0s")
 
 
 @dataclass
 class Draft:
+    """The state of one experiment's conversion: whom the fault targets, and notes for the user."""
+
     in_scenario: bool = False
     namespace: str = ""
-    """Empty for wherever it is applied."""
+    """The fault's namespace. If it is empty, the fault goes wherever it is applied."""
     selector: Document = field(default_factory=dict)
     side: Document | None = None
     """Which of the selected members are candidates; None for all."""
     how_many: Document = field(default_factory=dict)
-    """`mode`, with its `value` and `rounding`."""
+    """The fault's `mode`, with its `value` and `rounding`."""
     notes: list[str] = field(default_factory=list)
     used: set[str] = field(default_factory=set)
     """The paths in the source's spec that were converted. All others are reported as dropped."""
 
     def duration(self, text: str, *, signed: bool = False) -> str:
-        """Rewrites one of Go's durations in whole milliseconds."""
+        """Rewrites a Go duration in whole milliseconds, and adds a note if that rounds it."""
         exact_ms = seconds(text, signed=signed) * 1000
-        written = format_ms(exact_ms)
+        rounded = format_ms(exact_ms)
         if round(exact_ms, 6) != round(exact_ms):
-            self.notes.append(f"{text} is rounded to {written}")
-        return written
+            self.notes.append(f"{text} is rounded to {rounded}")
+        return rounded
 
     def report_unused(self, source: Document, prefix: str = "") -> None:
+        """Adds a note for each non-empty field of `source` that was not converted."""
         for name, value in source.items():
             path = f"{prefix}{name}"
             if path in self.used or value in (None, "", "0", 0, []):

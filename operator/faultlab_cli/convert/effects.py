@@ -26,16 +26,17 @@ _CLOCKS: Final = {"CLOCK_REALTIME": "wall", "CLOCK_MONOTONIC": "monotonic"}
 def _network(spec: Spec, draft: Draft) -> Effects:
     draft.used |= {"direction", "target"}
     direction = _DIRECTIONS[spec.direction]
-    outside: Effects = []
+    external_effects: Effects = []
     if spec.external_targets:
-        near = {"of": draft.side, "direction": direction}
-        outside = [
-            ("NetworkFault", each) for each in external_faults(spec, near, _on_packets(spec, draft), draft)
+        external_links = {"of": draft.side, "direction": direction}
+        external_effects = [
+            ("NetworkFault", fields)
+            for fields in external_faults(spec, external_links, _on_packets(spec, draft), draft)
         ]
         if spec.target is None:
-            if not outside:
+            if not external_effects:
                 raise NoEquivalent("its externalTargets are Services, and the cluster's addresses are exempt")
-            return outside
+            return external_effects
     # A system has one NetworkPartition at a time, and the steps of a Workflow can overlap.
     if spec.target is None and spec.action == "partition" and not draft.in_scenario:
         draft.notes.append("only the links to other members are cut")
@@ -47,7 +48,7 @@ def _network(spec: Spec, draft: Draft) -> Effects:
         links["peers"] = "all"
     else:
         links["towards"] = far_side(spec.target, spec.rounds_up, draft)
-    return [("NetworkFault", links | _on_packets(spec, draft)), *outside]
+    return [("NetworkFault", links | _on_packets(spec, draft)), *external_effects]
 
 
 def _on_packets(spec: Spec, draft: Draft) -> Document:
@@ -79,8 +80,8 @@ def _on_packets(spec: Spec, draft: Draft) -> Document:
     for name, amount in spec.amounts().items():
         settings = amount.field.rpartition(".")[0]
         draft.used |= {f"{settings}.correlation", f"{settings}.gap"}
-        here = f"{getattr(claim, name) * 100:.3g} %"
-        draft.notes.append(f"{amount}; the lab applies it to {here}, each packet drawn independently")
+        percentage = f"{getattr(claim, name) * 100:.3g} %"
+        draft.notes.append(f"{amount}; the lab applies it to {percentage}, each packet drawn independently")
     return effects
 
 
@@ -99,7 +100,7 @@ def _time(spec: Spec, draft: Draft) -> Effects:
     draft.used |= {"timeOffset", "clockIds"}
     clocks = _supported("clocks", spec.clock_ids or ("CLOCK_REALTIME",), tuple(_CLOCKS), draft)
     jump = draft.duration(spec.time_offset, signed=True)
-    fields = {"target": draft.side, "jump": jump, "clocks": [_CLOCKS[each] for each in clocks]}
+    fields = {"target": draft.side, "jump": jump, "clocks": [_CLOCKS[clock] for clock in clocks]}
     return _in_containers([("ClockFault", fields)], spec, draft)
 
 
@@ -119,7 +120,7 @@ def _io(spec: Spec, draft: Draft) -> Effects:
         raise NoEquivalent(f"DiskFault has no errno {spec.errno}, only {', '.join(map(str, _ERRORS))}")
     if not spec.methods:
         draft.notes.append("only read, write and fsync are affected, not every file operation")
-    calls = _supported("methods", tuple(each.lower() for each in spec.methods) or _CALLS, _CALLS, draft)
+    calls = _supported("methods", tuple(method.lower() for method in spec.methods) or _CALLS, _CALLS, draft)
     path = (spec.path or spec.volume_path).replace("**/*", "*")
     if "*" in path and "**/*" not in spec.path:
         draft.notes.append("* in a path also matches the files of subdirectories")
@@ -129,7 +130,7 @@ def _io(spec: Spec, draft: Draft) -> Effects:
 
 def _stress(spec: Spec, draft: Draft) -> Effects:
     draft.used |= {
-        f"stressors.{each}" for each in ("cpu.workers", "cpu.load", "memory.workers", "memory.size")
+        f"stressors.{path}" for path in ("cpu.workers", "cpu.load", "memory.workers", "memory.size")
     }
     stresses: list[Document] = []
     if cpu := spec.stressors.cpu:
@@ -143,7 +144,9 @@ def _stress(spec: Spec, draft: Draft) -> Effects:
             raise NoEquivalent(f"{_NO_SIZE}: write for example size: 256MB")
     if not stresses:
         raise NoEquivalent("the lab does not run stress-ng: use stressors.cpu or stressors.memory")
-    return _in_containers([("StressFault", {"target": draft.side, **each}) for each in stresses], spec, draft)
+    return _in_containers(
+        [("StressFault", {"target": draft.side, **stress}) for stress in stresses], spec, draft
+    )
 
 
 def _memory(size: str, draft: Draft) -> Document:
@@ -158,18 +161,21 @@ def _memory(size: str, draft: Draft) -> Document:
 
 
 def _in_containers(effects: Effects, spec: Spec, draft: Draft) -> Effects:
-    """A fault acts in one container, so there is one for each of `containerNames`."""
+    """Returns a copy of the effects for each of `containerNames`, because a fault acts in one container."""
     draft.used |= {"containerNames", "containerName"}
     names = dict.fromkeys(spec.containers)
     if spec.hits_all_containers:
-        here = "only those in containerNames are hit" if names else "only the one that serves is hit"
-        draft.notes.append(f"{spec.action} ends all containers of a pod in Chaos Mesh; here {here}")
+        lab_behaviour = "only those in containerNames are hit" if names else "only the one that serves is hit"
+        draft.notes.append(f"{spec.action} ends all containers of a pod in Chaos Mesh; here {lab_behaviour}")
     elif not names:
         draft.notes.append(
             "in a pod with several containers, Chaos Mesh hits the first and the lab the one that serves: "
             "write container to choose"
         )
-    return [(kind, fields | {"container": name}) for name in names for kind, fields in effects] or effects
+    per_container: Effects = []
+    for name in names:
+        per_container += [(kind, fields | {"container": name}) for kind, fields in effects]
+    return per_container or effects
 
 
 def _dns(spec: Spec, draft: Draft) -> Effects:
@@ -189,11 +195,15 @@ def _http(spec: Spec, draft: Draft) -> Effects:
 
 
 def _supported(what: str, wanted: tuple[str, ...], known: tuple[str, ...], draft: Draft) -> list[str]:
-    kept = [each for each in known if each in wanted]
+    """Returns the requested values that are supported, and adds a note about the others.
+
+    `noun` names the values in messages. Raises NoEquivalent if none is supported.
+    """
+    kept = [value for value in known if value in wanted]
     if not kept:
         raise NoEquivalent(f"the supported {what} are {', '.join(known)}, not {', '.join(wanted)}")
-    if lost := [each for each in wanted if each not in known]:
-        draft.notes.append(f"these {what} have no equivalent and are dropped: {', '.join(lost)}")
+    if dropped := [value for value in wanted if value not in known]:
+        draft.notes.append(f"these {what} have no equivalent and are dropped: {', '.join(dropped)}")
     return kept
 
 

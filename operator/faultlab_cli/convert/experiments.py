@@ -17,8 +17,9 @@ from faultlab_cli.witness.sources import RENDER
 from faultlab_cli.witness.workflows import embedded, field_of
 
 LONGEST_MS: Final = 3_600_000
+"""The longest duration that a fault can have."""
 KILL_MS: Final = 3000
-"""Enough to prove a container's kill, and short enough not to skip the next round of a schedule."""
+"""Long enough to verify a container's kill, and short enough not to skip the next round of a schedule."""
 _SUCCESSORS_READY_MS: Final = 120_000
 """A PodFault ends as soon as the new pods are Ready; its duration is only the limit."""
 _PLACEHOLDER: Final = re.compile(r'\{\{[^"{}]{0,80}\}\}|\$\{[^"{}]{1,80}\}|\$[A-Z_]{2,80}')
@@ -43,7 +44,7 @@ class Converted:
 
 
 def convert_experiment(document: Document, system: Document | None, draft: Draft) -> Converted:
-    """`document` is normalized. Raises NoEquivalent, or CliError for an invalid manifest."""
+    """Converts a normalized experiment or Schedule. Raises NoEquivalent, or CliError if it is invalid."""
     schedule = None
     if document.get("kind") == "Schedule":
         document, schedule = unwrap_schedule(document, draft)
@@ -67,21 +68,22 @@ def convert_experiment(document: Document, system: Document | None, draft: Draft
     if spec.action:
         draft.used.add("action")
     draft.report_unused(source)
-    specs = [
-        (kind, draft.how_many | {name: value for name, value in fields.items() if value is not None} | seed)
-        for kind, fields in effects
-    ]
+    specs: Effects = []
+    for kind, fields in effects:
+        present_fields = {name: value for name, value in fields.items() if value is not None}
+        specs.append((kind, draft.how_many | present_fields | seed))
     if spec.scheduler and spec.scheduler.cron:
         schedule = schedule or Schedule(spec.scheduler.cron)
     if schedule is not None:
         check_rendered(schedule.times)
-        written, schedule = schedule.times, replace(schedule, times=cron.translate(schedule.times))
-        if schedule.times != written:
-            draft.notes.append(f"{written!r} is written as {schedule.times!r}, as Chaos Mesh reads it")
+        original_times, schedule = schedule.times, replace(schedule, times=cron.translate(schedule.times))
+        if schedule.times != original_times:
+            draft.notes.append(f"{original_times!r} is written as {schedule.times!r}, as Chaos Mesh reads it")
     return Converted(experiment, specs, schedule, draft)
 
 
 def check_kind(kind: str) -> None:
+    """Raises NoEquivalent if the lab cannot convert experiments of this kind."""
     if kind == "StatusCheck":
         raise NoEquivalent("the lab has no StatusCheck; a Scenario checks its system with `expect`")
     if kind not in EFFECTS:
@@ -89,13 +91,16 @@ def check_kind(kind: str) -> None:
 
 
 def check_rendered(fields: object) -> None:
-    """A template whose placeholders are in quotes is valid YAML."""
-    if found := _PLACEHOLDER.search(json.dumps(fields)):
-        raise NoEquivalent(f"it has the placeholder {found[0]}: {RENDER}")
+    """Raises NoEquivalent if the fields contain a template placeholder.
+
+    A template whose placeholders are in quotes is valid YAML, so parsing does not catch it.
+    """
+    if placeholder := _PLACEHOLDER.search(json.dumps(fields)):
+        raise NoEquivalent(f"it has the placeholder {placeholder[0]}: {RENDER}")
 
 
 def unwrap_schedule(document: Document, draft: Draft) -> tuple[Document, Schedule]:
-    """Returns the experiment or Workflow inside a Schedule, and when it runs, not yet translated."""
+    """Returns the experiment or Workflow inside a Schedule, and its schedule, which is not yet translated."""
     check_fields(document, {"spec": {"schedule": str, "type": str}}, "invalid Schedule")
     spec = dict(document.get("spec", {}))
     if not spec.get("schedule") or not spec.get("type"):

@@ -18,32 +18,41 @@ _CHANGE_PACKETS: Final = ("duplicate", "corrupt")
 
 
 def external_faults(spec: Spec, links: Document, effects: Document, draft: Draft) -> list[Document]:
-    """Returns the fields of each fault; none if no host converts. `links` has `of` and `direction`."""
+    """Returns the fields of each NetworkFault for the external targets; an empty list if no host converts.
+
+    `links` has the faults' `of` and `direction`.
+    """
     draft.used.add("externalTargets")
-    if links["direction"] != "in" and (lost := [name for name in _CHANGE_PACKETS if name in effects]):
-        effects = {name: effect for name, effect in effects.items() if name not in lost}
-        why = f"the lab does not {' or '.join(lost)} packets to a host outside the cluster"
+    if links["direction"] != "in" and (dropped := [name for name in _CHANGE_PACKETS if name in effects]):
+        effects = {name: effect for name, effect in effects.items() if name not in dropped}
+        reason = f"the lab does not {' or '.join(dropped)} packets to a host outside the cluster"
         if not effects:
-            raise NoEquivalent(f"{why}: direction: from does it to the host's answers")
-        draft.notes.append(f"{why}, so that is dropped there")
+            raise NoEquivalent(f"{reason}: direction: from does it to the host's answers")
+        draft.notes.append(f"{reason}, so that is dropped there")
     groups = _by_ports(spec, draft)
     if groups:
         draft.notes.append(
             "for externalTargets the cluster's own addresses are exempt, and names are resolved in the pods"
         )
-    if any(_addresses(one) & _addresses(other) for one, other in itertools.combinations(groups.values(), 2)):
+    if any(
+        _addresses(hosts_a) & _addresses(hosts_b)
+        for hosts_a, hosts_b in itertools.combinations(groups.values(), 2)
+    ):
         draft.notes.append("some externalTargets overlap and have different ports: their effects add up")
     faults = []
     for ports, hosts in groups.items():
         for start in range(0, len(hosts), MAX_HOSTS):
-            chosen = {"externalHosts": hosts[start : start + MAX_HOSTS], "ports": list(ports) or None}
-            faults.append(links | chosen | effects)
+            host_fields = {"externalHosts": hosts[start : start + MAX_HOSTS], "ports": list(ports) or None}
+            faults.append(links | host_fields | effects)
     return faults
 
 
 def _by_ports(spec: Spec, draft: Draft) -> dict[tuple[int, ...], list[str]]:
-    """A fault's ports apply to all its hosts. No ports stand for all."""
-    ports_of: dict[str, set[int]] = {}
+    """Groups the external hosts by their ports, because a fault's ports apply to all its hosts.
+
+    An empty tuple of ports means all ports.
+    """
+    ports_by_host: dict[str, set[int]] = {}
     for host, port in map(host_and_port, spec.external_targets):
         try:
             network_of(host)
@@ -52,16 +61,17 @@ def _by_ports(spec: Spec, draft: Draft) -> dict[tuple[int, ...], list[str]]:
         if _SERVICE.fullmatch(host):
             draft.notes.append(f"{host} is dropped: it is a Service, and the cluster's addresses are exempt")
         else:
-            ports_of.setdefault(host, set()).add(port)
+            ports_by_host.setdefault(host, set()).add(port)
     groups: dict[tuple[int, ...], list[str]] = {}
-    for host, ports in ports_of.items():
+    for host, ports in ports_by_host.items():
         groups.setdefault(() if 0 in ports else tuple(sorted(ports)), []).append(host)
     return groups
 
 
 def _addresses(hosts: list[str]) -> AddressSet:
-    found = AddressSet()
+    """Returns the addresses and networks among the hosts. Host names are skipped."""
+    addresses = AddressSet()
     for host in hosts:
         with suppress(ValueError):  # A name.
-            found |= AddressSet.of([host])
-    return found
+            addresses |= AddressSet.of([host])
+    return addresses

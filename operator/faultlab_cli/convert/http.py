@@ -18,15 +18,18 @@ _FIELDS: Final = (
 
 
 def check_known_fields(source: Document) -> None:
-    """Conditions are at the top of the spec. Dropping a mistyped one would hit more requests."""
+    """Raises NoEquivalent for an unknown field at the top of the spec.
+
+    The conditions are among those fields, so dropping a mistyped one would hit more requests.
+    """
     for name, value in source.items():
         if name not in _FIELDS and value not in (None, "", [], {}):
             if effect := _suggest_effect(name, source):
                 raise NoEquivalent(f"an HTTPChaos has no field {name}: write {effect}")
-            close = difflib.get_close_matches(str(name).lower(), _FIELDS, n=1)
+            similar = difflib.get_close_matches(str(name).lower(), _FIELDS, n=1)
             advice = (
-                f"did you mean {close[0]}?"
-                if close
+                f"did you mean {similar[0]}?"
+                if similar
                 else "remove it, or write method, path or request_headers"
             )
             raise NoEquivalent(
@@ -52,7 +55,7 @@ def _suggest_effect(name: str, source: Document) -> str | None:
 
 
 def http_fault(spec: HttpSpec, draft: Draft) -> Document:
-    """Returns the fault's own fields. What `draft.used` lacks afterwards is reported as dropped."""
+    """Returns the HttpFault's own fields, and records the converted paths in `draft`."""
     draft.used |= {"target", "port", "percent"}
     if spec.tls:
         raise NoEquivalent("tls: the lab does not decrypt connections, so it can only delay or cut them")
@@ -74,7 +77,10 @@ def http_fault(spec: HttpSpec, draft: Draft) -> Document:
 
 
 def _match(spec: HttpSpec, draft: Draft) -> Document:
-    """A condition is never dropped, because the fault would hit more requests."""
+    """Returns the fault's `match`.
+
+    A condition is never dropped, because the fault would hit more requests.
+    """
     draft.used |= {"method", "path", "request_headers", "code", "response_headers"}
     if spec.selects_responses:
         raise NoEquivalent(
@@ -105,8 +111,10 @@ def _effects(spec: HttpSpec, draft: Draft) -> Document:
     if spec.replace.code and spec.on_response:
         draft.used.add("replace.code")
         effects["statusCode"] = spec.replace.code
-        lost = "headers" if spec.replace.body else "headers and body"
-        draft.notes.append(f"with a status the lab replaces the whole answer; Chaos Mesh keeps its {lost}")
+        kept_by_chaos_mesh = "headers" if spec.replace.body else "headers and body"
+        draft.notes.append(
+            f"with a status the lab replaces the whole answer; Chaos Mesh keeps its {kept_by_chaos_mesh}"
+        )
     if spec.replace.body:
         draft.used.add("replace.body")
         effects["body"] = _body(spec.replace, draft)
@@ -154,7 +162,7 @@ def _headers(spec: HttpSpec, draft: Draft) -> dict[str, str]:
             draft.notes.append(f"the header {name} frames the message, so it is dropped")
         else:
             values.setdefault(spellings.setdefault(name.lower(), name), []).append(str(value))
-    return {name: ", ".join(some) for name, some in values.items()}
+    return {name: ", ".join(header_values) for name, header_values in values.items()}
 
 
 def _why_no_effect(spec: HttpSpec) -> str:

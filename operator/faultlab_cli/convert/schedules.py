@@ -18,7 +18,7 @@ class Schedule:
     """When an experiment runs."""
 
     times: str
-    """As the `schedule` of a fault."""
+    """The times, in the syntax of a fault's `schedule`."""
     allows_overlap: bool = False
     has_starting_deadline: bool = False
 
@@ -29,11 +29,14 @@ class Rounds(enum.Enum):
     ON_SCHEDULE = enum.auto()
     BACK_TO_BACK = enum.auto()
     UNBROKEN = enum.auto()
-    """As one fault."""
+    """The rounds become one continuous fault."""
 
 
 def rounds_of(schedule: Schedule, experiment: Experiment, duration_ms: float, notes: list[str]) -> Rounds:
-    """Returns how rounds of this duration keep their meaning, and adds notes. Raises NoEquivalent."""
+    """Chooses how the lab carries out rounds of this duration so that they keep their meaning.
+
+    Appends the differences to `notes`. Raises NoEquivalent if there is no such way.
+    """
     shortest_ms, longest_ms = intervals_ms(schedule.times)
     if experiment.kills or duration_ms < shortest_ms:  # In Chaos Mesh, a kill is over at once.
         return Rounds.ON_SCHEDULE

@@ -17,21 +17,21 @@ def check_supported(selector: Document) -> None:
 
 
 def aim(experiment: Experiment, system: Document | None, draft: Draft) -> None:
-    """Sets the draft's selector, namespace, side and mode. Without `system`, the labels have to find one."""
-    spec, own = experiment.spec, experiment.metadata.namespace
+    """Sets the draft's selector, namespace, side and mode. If `system` is None, labels must select one."""
+    spec, own_namespace = experiment.spec, experiment.metadata.namespace
     on_links = experiment.kind == "NetworkChaos"
     far = spec.target.selector if on_links and spec.target else None
-    namespaces = _shared_namespaces(spec.selector, far, own, draft)
-    draft.namespace, draft.side = own, _side_of(spec.selector)
+    namespaces = _shared_namespaces(spec.selector, far, own_namespace, draft)
+    draft.namespace, draft.side = own_namespace, _side_of(spec.selector)
     draft.how_many = _mode_of(spec, spec.rounds_up, draft)
     if system is not None:
-        draft.selector, draft.namespace = {"system": dict(system)}, _one_of(namespaces, own, draft)
+        draft.selector, draft.namespace = {"system": dict(system)}, _one_of(namespaces, own_namespace, draft)
         return
     labels = _labels(spec.selector) or (_labels(far) if far else {})
     if not labels:
         raise NoEquivalent("a fault acts on one system, and no label selects one: pass --system KIND/NAME")
     draft.selector = {"labelSelectors": labels}
-    if spec.selector.namespaces or namespaces != [own]:
+    if spec.selector.namespaces or namespaces != [own_namespace]:
         draft.selector["namespaces"] = namespaces
     if len(namespaces) > 1:
         draft.notes.append(
@@ -49,18 +49,25 @@ def far_side(target: Selection, rounds_up: bool, draft: Draft) -> Document:
 
 
 def _shared_namespaces(near: Selector, far: Selector | None, own: str, draft: Draft) -> list[str]:
-    """The namespaces in which both ends select pods. An empty name is wherever the manifest is applied."""
-    here, there = _namespaces(near, own), _namespaces(far or near, own)
-    shared = [each for each in here if each in there]
+    """Returns the namespaces in which both ends select pods.
+
+    An empty name is wherever the manifest is applied.
+    """
+    near_namespaces, far_namespaces = _namespaces(near, own), _namespaces(far or near, own)
+    shared = [namespace for namespace in near_namespaces if namespace in far_namespaces]
     if not shared:
-        advice = "; set metadata.namespace if they are the same" if "" in (*here, *there) else ""
+        advice = (
+            "; set metadata.namespace if they are the same"
+            if "" in (*near_namespaces, *far_namespaces)
+            else ""
+        )
         raise NoEquivalent(
             "both ends of a link must be members of one system, and selector and target name different "
             f"namespaces{advice}"
         )
-    if lost := sorted({*here, *there} - {*shared}):
+    if excluded := sorted({*near_namespaces, *far_namespaces} - {*shared}):
         draft.notes.append(
-            f"a link stays in one namespace, so the pods in {', '.join(lost)} are not affected"
+            f"a link stays in one namespace, so the pods in {', '.join(excluded)} are not affected"
         )
     return shared
 
@@ -70,10 +77,11 @@ def _namespaces(selector: Selector, own: str) -> list[str]:
 
 
 def _one_of(namespaces: list[str], own: str, draft: Draft) -> str:
-    """A fault that names its system must be in that system's namespace."""
+    """Chooses the fault's namespace, because a fault must be in the namespace of the system it names."""
     if own in namespaces:
         if len(namespaces) > 1:
-            draft.notes.append(f"a system is in one namespace, so only the pods in {own} are affected")
+            note = f"a system is in one namespace, so only the pods in {own} are affected"
+            draft.notes.append(note)
         return own
     if len(namespaces) > 1:
         raise NoEquivalent(
@@ -85,17 +93,18 @@ def _one_of(namespaces: list[str], own: str, draft: Draft) -> str:
 
 
 def _side_of(selector: Selector) -> Document | None:
-    """None for all members."""
+    """Returns the members that the selector picks, by name or by labels. None means all members."""
     if len(selector.pods) > 1:
         raise NoEquivalent("a fault acts on one system: list the pods of one namespace")
     if selector.pods:
-        return {"members": [pod for pods in selector.pods.values() for pod in pods]}
+        (pod_names,) = selector.pods.values()
+        return {"members": list(pod_names)}
     labels = _labels(selector)
     return {"labels": labels} if labels else None
 
 
 def _mode_of(selection: Selection, rounds_up: bool, draft: Draft) -> Document:
-    """The lab rounds a percentage down unless the fault says otherwise."""
+    """Returns the fault's `mode`, `value` and `rounding`. The lab rounds a percentage down by default."""
     fields: Document = {"mode": selection.mode}
     if selection.mode not in ("one", "all"):
         fields["value"] = selection.value
@@ -109,16 +118,18 @@ def _mode_of(selection: Selection, rounds_up: bool, draft: Draft) -> Document:
 
 
 def _labels(selector: Selector) -> dict[str, str]:
-    """As in Chaos Mesh, `pods` overrides them."""
+    """Returns the labels that the selector requires. As in Chaos Mesh, `pods` overrides all labels."""
     if selector.pods:
         return {}
     labels = dict(selector.label_selectors)
-    for each in selector.expression_selectors:
-        if each.operator == "In" and len(set(each.values)) == 1:
-            labels.setdefault(each.key, each.values[0])
-    for each in selector.expression_selectors:
-        if each.key not in labels:
-            raise NoEquivalent(f"faults select by one value per label, unlike the expression on {each.key}")
-        if not each.holds(labels):
-            raise NoEquivalent(f"its conditions on the label {each.key} contradict each other")
+    for expression in selector.expression_selectors:
+        if expression.operator == "In" and len(set(expression.values)) == 1:
+            labels.setdefault(expression.key, expression.values[0])
+    for expression in selector.expression_selectors:
+        if expression.key not in labels:
+            raise NoEquivalent(
+                f"faults select by one value per label, unlike the expression on {expression.key}"
+            )
+        if not expression.holds(labels):
+            raise NoEquivalent(f"its conditions on the label {expression.key} contradict each other")
     return labels

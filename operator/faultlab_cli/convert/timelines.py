@@ -22,9 +22,9 @@ MAX_FAULTS: Final = 16
 MAX_STEPS: Final = 1000
 MAX_DEPTH: Final = 50
 _EXCLUSIVE: Final = ("ProcessFault", "ClockFault")
-"""Such a fault is refused while another of its kind holds the container."""
+"""A fault of these kinds is refused while another of its kind acts on the container."""
 _APART_MS: Final = 1000
-"""A run may begin a fault half a second early."""
+"""The gap between two exclusive faults. It is needed because a run may begin a fault half a second early."""
 
 
 class _TooLarge(NoEquivalent):
@@ -45,10 +45,11 @@ class Entry:
 
     @property
     def end_ms(self) -> float:
-        """At the latest."""
+        """The latest time at which the fault's last round ends."""
         return self.at_ms + self.rounds * (self.duration_ms + self.gap_ms) - self.gap_ms
 
     def wire(self) -> Document:
+        """Returns the entry as it is written in a Scenario's `timeline`."""
         spec = self.fields | {"duration": format_ms(self.duration_ms)}
         if self.rounds > 1:
             spec["repeat"] = {"times": self.rounds, "gap": format_ms(self.gap_ms)}
@@ -66,7 +67,7 @@ class Timeline:
         self.complete = True
         """False if a step has no equivalent."""
         self.namespace: str | None = None
-        """Where the pods of the first fault are."""
+        """The namespace of the first fault's pods."""
         self.final_wait_ms = 0.0
         """How long the Workflow goes on after its last experiment."""
         self._workflow = workflow
@@ -125,6 +126,7 @@ class Timeline:
             raise CliError(f"step {name}: {error}") from error
 
     def _leave_out(self, step: Template, start_ms: float, end_ms: float) -> float:
+        """Notes that a Task or a StatusCheck is not converted, and returns when the next step may begin."""
         self.complete = False
         if step.template_type == "Task":
             reason = "a Scenario runs no Task"
@@ -132,17 +134,19 @@ class Timeline:
             fields = "`expect` and `abortWhen`" if step.abort_with_status_check else "`expect`"
             reason = f"a Scenario has no StatusCheck, and checks its system with {fields}"
         waits = self._workflow.is_continuous(step) and bool(step.deadline)
-        time = "its time is kept as a pause" if waits else "the next step does not wait for it"
-        self._note(step.name, f"not converted: {reason}; {time}")
+        timing = "its time is kept as a pause" if waits else "the next step does not wait for it"
+        self._note(step.name, f"not converted: {reason}; {timing}")
         if step.conditional_branches:
-            branches = ", ".join(each.target for each in step.conditional_branches)
+            branches = ", ".join(branch.target for branch in step.conditional_branches)
             self._note(step.name, f"its conditional branches are left out: {branches}")
         return end_ms if waits else start_ms
 
     def _add_experiment(self, step: Template, start_ms: float, end_ms: float) -> float:
+        """Adds the faults of an experiment step, and returns when the step ends."""
         converted = self._convert(step)
         own_notes = converted.draft.notes
-        draft = replace(converted.draft, notes=[])  # For what depends on the time of this use.
+        # A fresh list collects the notes that depend on when this use of the step occurs.
+        draft = replace(converted.draft, notes=[])
         converted = replace(converted, draft=draft)
         if self.namespace not in (None, draft.namespace):
             raise NoEquivalent("its pods are in another namespace than those of the steps before it")
@@ -174,7 +178,10 @@ class Timeline:
         return converted
 
     def _admit(self, entries: list[Entry], selector: Document) -> None:
-        """Validates a step's faults. That is slow, so they are counted first, and so are the refusals."""
+        """Validates a step's faults.
+
+        Validation is slow, so the accepted and the refused faults are limited.
+        """
         if len(self.entries) + len(entries) > MAX_FAULTS:
             raise _TooLarge(
                 f"it has more than {MAX_FAULTS} faults, the most that a timeline takes: split it up"
@@ -192,6 +199,7 @@ class Timeline:
             raise
 
     def _keep_apart(self) -> None:
+        """Shortens each exclusive fault that would end just before the next of its kind begins."""
         for entry in self.entries:
             for later in self.entries:
                 follows = later.kind == entry.kind and 0 <= later.at_ms - entry.end_ms < _APART_MS
@@ -200,13 +208,15 @@ class Timeline:
                     self._note(entry.step, f"it ends 1s early, so that it is healed before {later.step}")
 
     def _warn_of_back_off(self) -> None:
-        """Kubelet restarts a container at once only the first time."""
+        """Adds a note for repeated kills, because the kubelet restarts a container at once only the first
+        time.
+        """
         kills: Counter[str] = Counter()
         for entry in self.entries:
             if entry.kind == "ProcessFault":
-                whom = str([entry.fields.get("target"), entry.fields.get("container")])
-                kills[whom] += entry.rounds
-                if kills[whom] > 1:
+                victim = str([entry.fields.get("target"), entry.fields.get("container")])
+                kills[victim] += entry.rounds
+                if kills[victim] > 1:
                     self._note(
                         entry.step,
                         "a container that is killed again restarts only after 10s or more, and another fault "
@@ -218,45 +228,46 @@ class Timeline:
 
 
 def _end_without_deadline(converted: Converted, start_ms: float, limit_ms: float) -> float:
-    lasts_ms = KILL_MS if converted.experiment.kills else converted.duration_ms
-    if converted.schedule is not None or lasts_ms is None:
+    """Returns when an experiment that has no deadline ends, which is at `limit_ms` at the latest."""
+    duration_ms = KILL_MS if converted.experiment.kills else converted.duration_ms
+    if converted.schedule is not None or duration_ms is None:
         if limit_ms < math.inf:
             return limit_ms
-        lasts_ms = LONGEST_MS
-    end_ms = min(start_ms + lasts_ms, limit_ms)
+        duration_ms = LONGEST_MS
+    end_ms = min(start_ms + duration_ms, limit_ms)
     converted.draft.notes.append(f"it has no deadline, and is given {format_ms(end_ms - start_ms)}")
     return end_ms
 
 
 def _entries(step: str, converted: Converted, start_ms: float, end_ms: float) -> list[Entry]:
-    """The faults of an experiment that exists from `start_ms` to `end_ms`."""
+    """Returns the timeline entries of an experiment that exists from `start_ms` to `end_ms`."""
     notes, kills = converted.draft.notes, converted.experiment.kills
     period_ms = None if converted.schedule is None else _period_ms(converted.schedule.times)
     at_ms = start_ms + (period_ms or 0)
-    left_ms = end_ms - at_ms
-    if left_ms <= 0:
+    remaining_ms = end_ms - at_ms
+    if remaining_ms <= 0:
         notes.append("its deadline is over before its first round, so it is left out")
         return []
-    duration_ms = converted.duration_ms or left_ms
+    duration_ms = converted.duration_ms or remaining_ms
     if converted.schedule is not None and period_ms is not None and not kills:
-        match rounds_of(converted.schedule, converted.experiment, min(duration_ms, left_ms), notes):
+        match rounds_of(converted.schedule, converted.experiment, min(duration_ms, remaining_ms), notes):
             case Rounds.UNBROKEN:
-                duration_ms, period_ms = left_ms, None
+                duration_ms, period_ms = remaining_ms, None
             case Rounds.BACK_TO_BACK:
                 period_ms = min(duration_ms, LONGEST_MS)
     # The duration of a deletion is only a limit for the new pods, which a deadline must not shorten.
     if converted.experiment.spec.action != "pod-kill":
-        duration_ms = min(duration_ms, left_ms)
+        duration_ms = min(duration_ms, remaining_ms)
     if duration_ms > LONGEST_MS:
         duration_ms = LONGEST_MS
         notes.append(f"it ends after {format_ms(LONGEST_MS)}, the longest duration of a fault")
     rounds, gap_ms = 1, 0.0
     if period_ms is not None:
         if kills:
-            rounds, gap_ms = math.ceil(left_ms / period_ms), max(0, period_ms - KILL_MS)
+            rounds, gap_ms = math.ceil(remaining_ms / period_ms), max(0, period_ms - KILL_MS)
         else:
-            rounds, gap_ms = int((left_ms - duration_ms) // period_ms) + 1, period_ms - duration_ms
-            if rounds * period_ms < left_ms:
+            rounds, gap_ms = int((remaining_ms - duration_ms) // period_ms) + 1, period_ms - duration_ms
+            if rounds * period_ms < remaining_ms:
                 notes.append("the last round, which its deadline would cut short, is left out")
         if rounds > 1:
             notes.append(

@@ -1,7 +1,7 @@
-"""The manual's Markdown: where it is, and the places in a page that a link can name.
+"""Reads the manual's Markdown pages, and finds the anchors in them.
 
-A wheel carries it in this package's folder `manual`; in a checkout it is read where it lies. The site's build
-uses this module without the lab's dependencies, so it imports only the standard library.
+A wheel carries the manual in this package's folder `manual`; in a checkout it is read from `docs`. The site's
+build uses this module without the lab's dependencies, so it imports only the standard library.
 """
 
 import re
@@ -14,7 +14,7 @@ from typing import Final
 
 PACKAGE: Final = Path(__file__).parents[1]
 INDEX: Final = "README.md"
-"""The page that stands for its folder."""
+"""The index page of a folder."""
 EARLIER_NAMES: Final = {"systems/multileader": "systems/multi-leader", "systems/shop": "systems/orders"}
 """The names that pages had in earlier releases, which still lead to them."""
 EXPLICIT_ANCHOR: Final = re.compile(r'<a (?:id|name)="([^"]+)"></a>')
@@ -23,6 +23,7 @@ _LINK: Final = re.compile(r"!?\[([^\]]*)\]\([^)]*\)")
 
 
 def folder() -> Path:
+    """Returns the folder with the manual's Markdown files, in a wheel or in a checkout."""
     installed = PACKAGE / "manual"
     return installed if installed.is_dir() else PACKAGE.parents[1] / "docs"
 
@@ -36,9 +37,9 @@ class Anchors:
     def of(self, heading: str) -> str:
         """Returns the anchor of the next heading, given as plain text."""
         anchor = re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
-        earlier = self._seen[anchor]
+        duplicates = self._seen[anchor]
         self._seen[anchor] += 1
-        return f"{anchor}-{earlier}" if earlier else anchor
+        return f"{anchor}-{duplicates}" if duplicates else anchor
 
 
 @dataclass(frozen=True)
@@ -49,22 +50,25 @@ class Mark:
     anchor: str
     title: str
     level: int | None
-    """Of a heading; None for an explicit anchor."""
+    """The level of a heading, from 1; None for an explicit anchor."""
 
 
 @dataclass(frozen=True)
 class Page:
+    """One Markdown page of the manual."""
+
     path: PurePosixPath
-    """Within the manual."""
+    """The path relative to the manual's folder."""
     text: str
 
     @property
     def name(self) -> str:
-        """Such as `systems/raft`; a folder's index has the folder's name."""
-        of_folder = self.path.name == INDEX and len(self.path.parts) > 1
-        return str(self.path.parent if of_folder else self.path.with_suffix(""))
+        """The page's name, such as `systems/raft`. A folder's index has the folder's name."""
+        is_folder_index = self.path.name == INDEX and len(self.path.parts) > 1
+        return str(self.path.parent if is_folder_index else self.path.with_suffix(""))
 
     def marks(self) -> list[Mark]:
+        """Returns the page's headings and explicit anchors, in order."""
         return self._marks
 
     @cached_property

@@ -1,4 +1,4 @@
-"""Shows a place in the manual: in a browser where the site is built, else as Markdown."""
+"""Shows a page or section of the manual: in a browser if the site is built, otherwise as Markdown."""
 
 import contextlib
 import functools
@@ -19,7 +19,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.terminal import browser
 
 SITE: Final = Path(faultlab_operator.__file__).parent / "http" / "site"
-"""Where `make docs` leaves it, and where the operator serves it from."""
+"""The folder of the built site. `make docs` writes it, and the operator serves it."""
 NOT_BUILT: Final = "this installation has no site: a released wheel has it, and `make docs` builds it"
 USUAL_PORT: Final = 8087
 """A browser keeps a student's progress for each port separately, so this one is taken if it is free."""
@@ -27,33 +27,37 @@ LEAD_TO_LESSONS: Final = ("README.md", "course.md")
 
 
 def has_site(place: Place) -> bool:
-    """Also False for a page that is newer than the site."""
+    """Returns whether the built site has the anchor's page. It lacks pages that are newer than the build."""
     return (SITE / html_path(place.page.path)).is_file()
 
 
 def needs_server(place: Place) -> bool:
-    """Whether its reader is likely to take a lesson, whose simulator no browser runs from files."""
+    """Returns whether the page leads to lessons, whose simulator a browser cannot run from local files."""
     return str(place.page.path) in LEAD_TO_LESSONS
 
 
 def address(place: Place, base: str | None = None) -> str:
-    anchor = f"#{quote(place.mark.anchor)}" if place.mark else ""
-    return f"{base or SITE.as_uri()}/{html_path(place.page.path)}{anchor}"
+    """Returns the anchor's URL below `base`, by default in the site's local files."""
+    fragment = f"#{quote(place.mark.anchor)}" if place.mark else ""
+    return f"{base or SITE.as_uri()}/{html_path(place.page.path)}{fragment}"
 
 
 def open_site(place: Place) -> None:
-    """Desktops drop the anchor from a file's address, so the browser gets a file that forwards to it."""
+    """Opens the site's local files in a browser, at the anchor.
+
+    Desktops drop the fragment from a file URL, so the browser gets a file that redirects to it.
+    """
     from faultlab_cli.lab import home
 
     target = address(place)
     if place.mark:
-        forward = home() / "manual.html"
-        forward.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        forward.write_text(
+        redirect_file = home() / "manual.html"
+        redirect_file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        redirect_file.write_text(
             f'<!doctype html><meta http-equiv="refresh" content="0; url={html.escape(target)}">\n',
             encoding="utf-8",
         )
-        target = forward.as_uri()
+        target = redirect_file.as_uri()
     browser.open_address(target)
 
 
@@ -89,7 +93,10 @@ def serve(place: Place, port: int, open_browser: bool) -> None:
 
 
 def print_markdown(place: Place) -> None:
-    """For a terminal it is formatted, and paged if it is long; a pipe gets the text itself."""
+    """Prints the anchor's text.
+
+    A terminal gets it formatted, and paged if it is long; a pipe gets Markdown.
+    """
     text = EXPLICIT_ANCHOR.sub("", place.markdown())
     if not sys.stdout.isatty():
         typer.echo(text, nl=False)

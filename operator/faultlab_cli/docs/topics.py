@@ -1,4 +1,4 @@
-"""Finds the place in the manual that a topic means: a page's name, a heading, an anchor, or a word."""
+"""Finds where the manual covers a topic, which may be a page's name, a heading, an anchor, or a word."""
 
 import difflib
 import re
@@ -12,11 +12,11 @@ from faultlab_cli.concepts import key_of, words_of
 from faultlab_cli.docs.pages import EARLIER_NAMES, INDEX, Mark, Page
 
 MAX_TOPIC: Final = 200
-"""Characters."""
+"""The length limit of a topic, in characters."""
 REFERENCE: Final = "reference"
 CHECKS: Final = "reference/checks"
 BACKGROUND: Final = ("decisions", "add-a-", "architecture", "benchmarks", "soak")
-"""The beginnings of the names of pages that a newcomer rarely means."""
+"""The name prefixes of pages that a newcomer is rarely looking for."""
 SYNONYMS: Final = {
     "gettingstarted": "tutorial",
     "getstarted": "tutorial",
@@ -33,15 +33,17 @@ SYNONYMS: Final = {
     "dashboard": "load#locusts-page",
     "partition": "network partition",
 }
-"""Common words for which the manual has another."""
+"""Maps common words to the topics under which the manual covers them."""
 _FILLER_WORDS: Final = frozenset({"a", "an", "the", "how", "to", "do", "i", "what", "is", "my", "your", "on"})
 
 
 @dataclass(frozen=True)
 class Place:
+    """A position in the manual: a page, or a section or table row of it."""
+
     page: Page
     mark: Mark | None = None
-    """None: the whole page."""
+    """The heading or explicit anchor; None for the whole page."""
 
     @property
     def name(self) -> str:
@@ -69,7 +71,7 @@ def home(pages: Sequence[Page]) -> Place:
 
 
 def find(topic: str, pages: Sequence[Page]) -> list[Place]:
-    """Returns the best place for the topic on each page that has one, the best first.
+    """Returns the best anchor for the topic on each page that has one, the best first.
 
     The reference comes first for a name from a manifest, such as `splitBrain`. For ordinary words, such as
     `split brain`, the pages that explain come first, in the order in which the home page links to them.
@@ -97,11 +99,11 @@ def find(topic: str, pages: Sequence[Page]) -> list[Place]:
 
 def suggestions(topic: str, pages: Sequence[Page]) -> list[str]:
     names = {name.lower(): name for name in _topics(pages)}
-    return [names[close] for close in difflib.get_close_matches(topic.lower(), names, n=3, cutoff=0.7)]
+    return [names[similar] for similar in difflib.get_close_matches(topic.lower(), names, n=3, cutoff=0.7)]
 
 
 def completions(beginning: str, pages: Sequence[Page]) -> list[str]:
-    """Pages, and once something is typed, headings and anchors of one word too."""
+    """Returns shell completions: page names and, once something is typed, one-word headings and anchors."""
     names = _topics(pages) if beginning else [page.name for page in pages if str(page.path) != INDEX]
     return sorted({name for name in names if name.startswith(beginning) and " " not in name})
 
@@ -114,13 +116,13 @@ def _topics(pages: Sequence[Page]) -> Iterator[str]:
 
 
 def _other_names(page: Page) -> list[str]:
-    """The file's name, and the title up to a colon: `raft` and `RaftCluster`."""
+    """Returns the page's file name, and its title up to a colon, such as `raft` and `RaftCluster`."""
     title = next((mark.title for mark in page.marks() if mark.level), "")
     return [page.name.rpartition("/")[2], title.partition(":")[0]]
 
 
 def _earlier_names(page: Page) -> list[str]:
-    """The name in an earlier release, with and without its folder."""
+    """Returns the page's name in an earlier release, with and without its folder."""
     earlier = EARLIER_NAMES.get(page.name)
     return [earlier, earlier.rpartition("/")[2]] if earlier else []
 
@@ -156,22 +158,29 @@ def _sections_titled(topic: str, pages: Sequence[Page]) -> Iterator[Place]:
 
 def _definitions(topic: str, pages: Sequence[Page]) -> Iterator[Place]:
     """Finds the sections that have the topic in bold, which is how the manual defines a term."""
-    wanted = key_of(" ".join(_stems(topic)))
+    topic_key = key_of(" ".join(_stems(topic)))
     for page in sorted(pages, key=lambda page: str(page.path) != CONCEPTS):
         for term in re.finditer(r"\*\*([^*]+)\*\*", page.text):
             # Bold text that ends a sentence is a paragraph's title.
-            if wanted and not term[1].endswith((".", ":")) and key_of(" ".join(_stems(term[1]))) == wanted:
+            if (
+                topic_key
+                and not term[1].endswith((".", ":"))
+                and key_of(" ".join(_stems(term[1]))) == topic_key
+            ):
                 yield _section(page, _heading_above(page, term.start()))
 
 
 def _sections_with_words(topic: str, pages: Sequence[Page]) -> list[Place]:
     """Finds the headings that have all words of the topic: titles of pages first, then the shortest."""
-    wanted = set(_stems(topic))
-    found = []
+    topic_stems = set(_stems(topic))
+    matches = []
     for page in pages:
-        found += [(page, mark) for mark in page.marks() if wanted and wanted <= set(_stems(mark.title))]
-    found.sort(key=lambda place: 0 if place[1].level == 1 else len(_stems(place[1].title)))
-    return [_section(page, mark) for page, mark in found]
+        matches += [
+            (page, mark) for mark in page.marks() if topic_stems and topic_stems <= set(_stems(mark.title))
+        ]
+    # Each match is a page and a heading. Level 1 is the page's title.
+    matches.sort(key=lambda match: 0 if match[1].level == 1 else len(_stems(match[1].title)))
+    return [_section(page, mark) for page, mark in matches]
 
 
 def _mentions(topic: str, pages: Sequence[Page]) -> list[Place]:
@@ -180,10 +189,10 @@ def _mentions(topic: str, pages: Sequence[Page]) -> list[Place]:
     mention = re.compile(rf"(?<!\w){phrase}s?(?!\w)", re.IGNORECASE)
     scored = []
     for page in pages:
-        counts = Counter(_heading_above(page, found.start()) for found in mention.finditer(page.text))
+        counts = Counter(_heading_above(page, match.start()) for match in mention.finditer(page.text))
         if counts:
             scored.append((not _is_guide(page), -counts.total(), _section(page, counts.most_common(1)[0][0])))
-    return [place for *_, place in sorted(scored, key=lambda entry: entry[:2])]
+    return [anchor for *_, anchor in sorted(scored, key=lambda entry: entry[:2])]
 
 
 def _heading_above(page: Page, offset: int) -> Mark | None:
@@ -192,7 +201,7 @@ def _heading_above(page: Page, offset: int) -> Mark | None:
 
 
 def _section(page: Page, mark: Mark | None) -> Place:
-    """The section of a page's title is the whole page."""
+    """Returns the anchor of a heading's section. The section of a page's title is the whole page."""
     return Place(page, None if mark is None or mark.level == 1 else mark)
 
 
@@ -217,18 +226,18 @@ def _in_reading_order(pages: Sequence[Page]) -> list[Page]:
 
 
 def _stems(text: str) -> list[str]:
-    """The words that matter, without their endings: `How to install` and `Installation` are the same."""
+    """Returns the significant words without their endings, so `How to install` equals `Installation`."""
     words = [word for word in words_of(text) if word not in _FILLER_WORDS]
     return [re.sub(r"(?<=\w{3})(ation|ing|e)$", "", word) for word in words]
 
 
 def _one_for_each_page(places: Iterable[Place]) -> list[Place]:
-    first: dict[str, Place] = {}
-    for place in places:
-        first.setdefault(place.page.name, place)
-    return list(first.values())
+    first_by_page: dict[str, Place] = {}
+    for anchor in places:
+        first_by_page.setdefault(anchor.page.name, anchor)
+    return list(first_by_page.values())
 
 
 def _key(name: str) -> str:
-    """Equal whatever the case and the punctuation: `steady state`, `steadyState`, `steady-state`."""
+    """Removes case and punctuation, so that `steady state`, `steadyState` and `steady-state` are equal."""
     return re.sub(r"[\W_]", "", name.lower())

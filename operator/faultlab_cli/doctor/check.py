@@ -1,4 +1,4 @@
-"""One finding, and the machine it is found on, behind an interface that a test can stand in for."""
+"""The result of a check, and access to the checked machine through an interface that a test can replace."""
 
 import os
 import platform
@@ -23,15 +23,17 @@ class Check:
     name: str
     status: Status
     what_for: str
+    """Which features of the lab need what is checked."""
     found: str
+    """What the check found, such as a version or an error."""
     fix: str = ""
     """The exact command, or what to do; empty if nothing is to be done."""
     required: bool = False
-    """The embedded world cannot run while this is missing."""
+    """Whether the embedded world cannot run while this is missing."""
 
 
 class Answer(NamedTuple):
-    """The result of running a program; `code` 127 if it could not be started or took too long."""
+    """The result of running a program. `code` is 127 if it could not be started or took too long."""
 
     code: int
     output: str
@@ -42,11 +44,11 @@ class Machine:
     """This machine. The checks access it only through these few methods."""
 
     def system(self) -> str:
-        """`Linux`, `Darwin`, `Windows`."""
+        """Returns the operating system: `Linux`, `Darwin` or `Windows`."""
         return platform.system()
 
     def processor(self) -> str:
-        """`x86_64`, `aarch64`, `arm64`."""
+        """Returns the processor architecture, such as `x86_64`, `aarch64` or `arm64`."""
         return platform.machine()
 
     def kernel(self) -> str:
@@ -57,14 +59,14 @@ class Machine:
         return kernel_modules.find_unbuilt(modules)
 
     def python(self) -> tuple[int, int, int]:
-        number = platform.python_version_tuple()
-        return int(number[0]), int(number[1]), int("".join(filter(str.isdigit, number[2])) or 0)
+        version = platform.python_version_tuple()
+        return int(version[0]), int(version[1]), int("".join(filter(str.isdigit, version[2])) or 0)
 
     def is_root(self) -> bool:
         return hasattr(os, "geteuid") and os.geteuid() == 0
 
     def read(self, path: str) -> str | None:
-        """A small file's text; None if it is not there or not readable."""
+        """Returns the text of a small file, or None if it is missing or unreadable."""
         try:
             return Path(path).read_text(errors="replace")
         except OSError:
@@ -78,12 +80,12 @@ class Machine:
         """Describes the program that runs for an image; None if it must be fetched. Raises ImageError."""
         from faultlab_embedded.images.resolver import Resolver  # Cannot be imported on Windows.
 
-        found = Resolver().present(name)
-        return found.description if found else None
+        resolved = Resolver().present(name)
+        return resolved.description if resolved else None
 
     def run(self, command: Sequence[str]) -> Answer:
         try:
-            done = subprocess.run(
+            process = subprocess.run(
                 command,
                 capture_output=True,
                 text=True,
@@ -96,7 +98,7 @@ class Machine:
             return Answer(_NOT_FOUND, "", f"{command[0]} took longer than {_TIMEOUT_S:.0f} s")
         except OSError as error:
             return Answer(_NOT_FOUND, "", f"{command[0]}: {error.strerror}")
-        return Answer(done.returncode, done.stdout.strip(), done.stderr.strip())
+        return Answer(process.returncode, process.stdout.strip(), process.stderr.strip())
 
     def cores(self) -> int:
         if hasattr(os, "sched_getaffinity"):
@@ -108,19 +110,22 @@ class Machine:
         return shutil.disk_usage(Path.home()).free
 
     def distribution(self) -> Literal["debian", "ubuntu", "fedora", "other"]:
-        """The family that decides on package manager and names: with derivatives (ID_LIKE)."""
-        words = set()
+        """Returns the distribution's family, which decides package manager and names.
+
+        Derivatives count too.
+        """
+        ids = set()
         for line in (self.read("/etc/os-release") or "").splitlines():
             key, _, value = line.partition("=")
             if key in ("ID", "ID_LIKE"):
-                words |= set(value.strip('"').split())
-        if "ubuntu" in words:
+                ids |= set(value.strip('"').split())
+        if "ubuntu" in ids:
             return "ubuntu"
-        if "debian" in words:
+        if "debian" in ids:
             return "debian"
-        return "fedora" if words & {"fedora", "rhel", "centos"} else "other"
+        return "fedora" if ids & {"fedora", "rhel", "centos"} else "other"
 
     def install(self, debian: str, fedora: str) -> str:
-        """The one command of the two that fits here; both where the distribution is neither."""
+        """Returns the one of the two commands that fits this distribution, or both if neither does."""
         choice = {"debian": debian, "ubuntu": debian, "fedora": fedora}
         return choice.get(self.distribution(), f"{debian}   (Debian, Ubuntu)   or   {fedora}   (Fedora)")

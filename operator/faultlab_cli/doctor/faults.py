@@ -17,10 +17,11 @@ _CONCLUSIONS = (
     "Faults left something behind. If it is still there in five seconds, delete the pods named above.",
     "Not every node could be searched. Faults there end with their lease; try again when the agent runs.",
 )
+"""The last line of the output, by exit code."""
 
 
 def fetch_audit(operator: OperatorPod) -> list[NodeAudit]:
-    """Raises CliError."""
+    """Fetches each node's active faults and leftovers from the operator. Raises CliError."""
     try:
         return msgspec.json.decode(operator.get("/v1/faults/audit").content, type=list[NodeAudit])
     except ApiError as error:
@@ -30,9 +31,14 @@ def fetch_audit(operator: OperatorPod) -> list[NodeAudit]:
 
 
 def print_audit(nodes: Sequence[NodeAudit], console: Console, output: Output) -> int:
-    """Returns the exit code: 0 if all nodes are clean, 1 for leftovers, 2 if that is not known."""
+    """Prints the audit. Returns the exit code: 0 if all nodes are clean, 1 for leftovers, 2 if unknown."""
     incomplete = not nodes or any(node.error for node in nodes)
-    code = 1 if any(node.leftovers for node in nodes) else 2 if incomplete else 0
+    if any(node.leftovers for node in nodes):
+        code = 1
+    elif incomplete:
+        code = 2
+    else:
+        code = 0
     if output is not Output.table:
         show({"clean": code == 0, "nodes": msgspec.to_builtins(nodes)}, output)
         return code

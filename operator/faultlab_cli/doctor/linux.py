@@ -1,5 +1,4 @@
-"""Checks the kernel features available to this user: namespaces, networks, packet filters. All found by
-trying."""
+"""Checks, by trying them, which kernel features this user has: namespaces, networks, packet filters."""
 
 import json
 import sys
@@ -22,12 +21,12 @@ _NOT_TRIED: Final = "not tried: it needs the namespaces above"
 
 
 def linux_checks(machine: Machine) -> list[Check]:
-    """Namespaces first; the rest is tried inside them and unknown without."""
-    tried, complaint = _try_inside(machine)
-    checks = [_namespaces(machine, complaint)]
+    """Checks namespaces, and then the other features inside them. Without namespaces, those are not tried."""
+    probe_errors, namespace_error = _try_inside(machine)
+    checks = [_namespaces(machine, namespace_error)]
     checks += [
         _inside(
-            tried,
+            probe_errors,
             ("bridge", "veth"),
             "bridge and veth",
             "the embedded world: pods on one network",
@@ -35,7 +34,7 @@ def linux_checks(machine: Machine) -> list[Check]:
             required=True,
         ),
         _inside(
-            tried,
+            probe_errors,
             ("nftables",),
             "nftables",
             "NetworkPartition: cuts that the kernel ends by itself",
@@ -43,52 +42,62 @@ def linux_checks(machine: Machine) -> list[Check]:
             required=True,
         ),
         _inside(
-            tried,
+            probe_errors,
             ("shaping",),
             "shaping",
             "NetworkFault: delay, loss, reordering (partitions do not need it)",
             _module_fix(machine, SHAPING_MODULES),
         ),
         _inside(
-            tried,
+            probe_errors,
             ("http",),
             "tproxy",
             "HttpFault: leads a pod's connections through a relay",
             _module_fix(machine, HTTP_MODULES),
         ),
         _inside(
-            tried,
+            probe_errors,
             ("endConnections",),
             "older connections",
             "HttpFault: resets the connections that are older than its relay",
             "allow ptrace (see below), or write `openConnections: keep`",
         ),
-        _inside(tried, ("netem",), "netem", "other tools' network faults (Faultlab's do not need it)", ""),
-        _ptrace(machine, tried),
-        _inside(tried, ("clock",), "clock", "ClockFault: shifts the clocks of a running process", ""),
         _inside(
-            tried, ("disk", "stress"), "system calls", "DiskFault and StressFault: intercept a process", ""
+            probe_errors, ("netem",), "netem", "other tools' network faults (Faultlab's do not need it)", ""
+        ),
+        _ptrace(machine, probe_errors),
+        _inside(probe_errors, ("clock",), "clock", "ClockFault: shifts the clocks of a running process", ""),
+        _inside(
+            probe_errors,
+            ("disk", "stress"),
+            "system calls",
+            "DiskFault and StressFault: intercept a process",
+            "",
         ),
     ]
     return checks
 
 
 def _try_inside(machine: Machine) -> tuple[Mapping[str, str] | None, str]:
-    """Name -> complaint of everything tried inside; or None and why nothing could be tried."""
+    """Runs the probe inside new namespaces.
+
+    Returns each feature's error message (empty if it works) and an empty string. If the namespaces cannot be
+    created, returns None and their error message.
+    """
     if refusal := try_namespaces(machine):
         return None, refusal
-    answer = machine.run([*unshare_command(machine), sys.executable, "-m", "faultlab_cli.doctor.probe"])
+    result = machine.run([*unshare_command(machine), sys.executable, "-m", "faultlab_cli.doctor.probe"])
     try:
-        return json.loads(answer.output), ""
+        return json.loads(result.output), ""
     except ValueError:
-        return {"probe": (answer.errors or answer.output or "no output")[-500:]}, ""
+        return {"probe": (result.errors or result.output or "no output")[-500:]}, ""
 
 
 def _namespaces(machine: Machine, complaint: str) -> Check:
     name = "namespaces" if machine.is_root() else "user namespaces"
     if not complaint:
-        who = "tried as root, work" if machine.is_root() else "tried as this user, work"
-        return Check(name, "ok", _WORLD, who, required=True)
+        finding = "tried as root, work" if machine.is_root() else "tried as this user, work"
+        return Check(name, "ok", _WORLD, finding, required=True)
     return Check(name, "missing", _WORLD, complaint, suggest_fix(machine), required=True)
 
 
@@ -101,18 +110,22 @@ def _inside(
     *,
     required: bool = False,
 ) -> Check:
+    """Returns one check for the probed features `names`. It is ok only if all of them work."""
     if tried is None:
         return Check(title, "missing", what_for, _NOT_TRIED, required=required)
     if "probe" in tried:
         return Check(title, "missing", what_for, tried["probe"], "make install", required=required)
-    complaints = [tried.get(name, "not tried") for name in names]
-    if any(complaints):
-        return Check(title, "missing", what_for, "; ".join(filter(None, complaints)), fix, required=required)
+    errors = [tried.get(name, "not tried") for name in names]
+    if any(errors):
+        return Check(title, "missing", what_for, "; ".join(filter(None, errors)), fix, required=required)
     return Check(title, "ok", what_for, "tried, works", required=required)
 
 
 def _module_fix(machine: Machine, modules: Sequence[str]) -> str:
-    """Debian has all modules in its kernel's package; the others keep some in a separate package."""
+    """Returns the command that loads the kernel modules, or advice if the kernel was built without one.
+
+    Debian has all modules in its kernel's package; Ubuntu and Fedora keep some in a separate package.
+    """
     if unbuilt := machine.find_unbuilt(modules):
         return advise_on_unbuilt(unbuilt)
     load = f"sudo modprobe -a {' '.join(modules)}"
@@ -123,7 +136,7 @@ def _module_fix(machine: Machine, modules: Sequence[str]) -> str:
 
 
 def _ptrace(machine: Machine, tried: Mapping[str, str] | None) -> Check:
-    """Yama's level 1 asks for a child or CAP_SYS_PTRACE, which the agent has; 3 forbids it to everybody."""
+    """Checks ptrace. Yama's level 1 needs a child or CAP_SYS_PTRACE, which the agent has; 3 forbids it."""
     what_for = "ProcessFault and ClockFault: stops a running process"
     level = read_sysctl(machine, "kernel.yama.ptrace_scope")
     if level == "3":

@@ -35,10 +35,10 @@ def find_obstacle(machine: Machine | None = None) -> Obstacle | None:
 
 def try_namespaces(machine: Machine) -> str:
     """Returns the error that creating the namespaces gives, or an empty string if there is none."""
-    answer = machine.run([*unshare_command(machine), "true"])
-    if answer.code == 0:
+    result = machine.run([*unshare_command(machine), "true"])
+    if result.code == 0:
         return ""
-    return answer.errors.splitlines()[-1] if answer.errors else f"unshare ended with {answer.code}"
+    return result.errors.splitlines()[-1] if result.errors else f"unshare ended with {result.code}"
 
 
 def unshare_command(machine: Machine) -> list[str]:

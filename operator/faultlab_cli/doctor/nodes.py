@@ -28,12 +28,13 @@ _CONCLUSIONS: Final = (
     "agent's pod.",
     "Not every node could be checked.",
 )
+"""The last line of the output, by exit code."""
 
 
 def fetch_support(operator: OperatorPod) -> ClusterSupport:
-    """Raises CliError."""
+    """Fetches from the operator which faults each node supports. Raises CliError."""
     try:
-        answer = operator.get("/v1/faults/support", _TIMEOUT_S)
+        response = operator.get("/v1/faults/support", _TIMEOUT_S)
     except ApiError as error:
         if error.http_status == 404:
             raise CliError(
@@ -42,7 +43,7 @@ def fetch_support(operator: OperatorPod) -> ClusterSupport:
             ) from error
         raise
     try:
-        return msgspec.json.decode(answer.content, type=ClusterSupport)
+        return msgspec.json.decode(response.content, type=ClusterSupport)
     except msgspec.DecodeError as error:
         raise CliError(
             f"the operator's answer cannot be read ({error}): use faultlab of its version"
@@ -50,8 +51,13 @@ def fetch_support(operator: OperatorPod) -> ClusterSupport:
 
 
 def print_support(cluster: ClusterSupport, console: Console, output: Output) -> int:
-    """Returns the exit code: 2 if some answer is unknown, otherwise 1 if a node cannot do a fault, else 0."""
-    states = {fault.state for node in cluster.nodes for fault in node.faults}
+    """Prints which faults the nodes support, with equal nodes grouped.
+
+    Returns the exit code: 2 if some support is unknown, otherwise 1 if a node lacks a fault, otherwise 0.
+    """
+    states: set[State] = set()
+    for node in cluster.nodes:
+        states.update(fault.state for fault in node.faults)
     if cluster.error or not cluster.nodes or "unknown" in states:
         code = 2
     else:
@@ -59,10 +65,10 @@ def print_support(cluster: ClusterSupport, console: Console, output: Output) -> 
     if output is not Output.table:
         show({"allSupported": code == 0, **msgspec.to_builtins(cluster)}, output)
         return code
-    equal: dict[NodeSupport, list[NodeSupport]] = {}
+    groups: dict[NodeSupport, list[NodeSupport]] = {}
     for node in cluster.nodes:
-        equal.setdefault(msgspec.structs.replace(node, node="", error=""), []).append(node)
-    for nodes in sorted(equal.values(), key=len, reverse=True):
+        groups.setdefault(msgspec.structs.replace(node, node="", error=""), []).append(node)
+    for nodes in sorted(groups.values(), key=len, reverse=True):
         console.print(_heading(nodes))
         console.print(_table(nodes))
         console.print()
@@ -83,14 +89,17 @@ def _heading(nodes: Sequence[NodeSupport]) -> Text:
 
 
 def _table(nodes: Sequence[NodeSupport]) -> Table:
-    """One entry for all faults that have the same answer, those that work first."""
-    answers: dict[tuple[State, str, str], list[FaultSupport]] = {}
-    for fault in sorted(nodes[0].faults, key=lambda each: each.state != "supported"):
-        answers.setdefault((fault.state, fault.reason, fault.remedy), []).append(fault)
+    """Builds the table of a group of equal nodes.
+
+    Faults with the same result share a row, supported first.
+    """
+    faults_by_result: dict[tuple[State, str, str], list[FaultSupport]] = {}
+    for fault in sorted(nodes[0].faults, key=lambda fault: fault.state != "supported"):
+        faults_by_result.setdefault((fault.state, fault.reason, fault.remedy), []).append(fault)
     table = Table(box=None, show_header=False, padding=(0, 0, 0, 2))
     table.add_column(no_wrap=True)
     table.add_column(overflow="fold")
-    for (state, reason, remedy), faults in answers.items():
+    for (state, reason, remedy), faults in faults_by_result.items():
         table.add_row(Text(*_LABELS[state]), Text(_names(faults)))
         if reason:
             table.add_row("", Text(f"why: {reason}"))
@@ -103,7 +112,7 @@ def _table(nodes: Sequence[NodeSupport]) -> Table:
 
 
 def _names(faults: Sequence[FaultSupport]) -> str:
-    """Leaves out a variant that has the same answer as its kind."""
+    """Lists the faults' names. A variant is left out if its whole kind is among the faults."""
     kinds = {fault.kind for fault in faults if not fault.variant}
     names = []
     for fault in faults:

@@ -1,7 +1,8 @@
-"""Tried inside new namespaces by `faultlab doctor`: prints one JSON object, name -> what went wrong or "".
+"""The program that `faultlab doctor` runs inside new namespaces to try the kernel's features.
 
-A program of its own because it must be started inside the namespaces that it tries things in:
-`unshare [-Ur] -nmpf --mount-proc --kill-child python -m faultlab_cli.doctor.probe`.
+It prints one JSON object that maps each feature to its error message, or to "" if it works. It is a program
+of its own because it must be started inside the namespaces: `unshare [-Ur] -nmpf --mount-proc --kill-child
+python -m faultlab_cli.doctor.probe`.
 """
 
 import json
@@ -17,14 +18,16 @@ from faultlab_chaos.errors import ChaosError
 
 
 def main() -> int:
-    """Always 0: failures are reported in the output."""
-    found = {"namespaces": "", "bridge": _attempt(_bridge), "veth": _attempt(_veth)}
-    found |= {each.name: "" if each.available else each.message for each in detect("doctor").capabilities}
-    json.dump(found, sys.stdout)
+    """Tries all features. Always returns 0, because failures are reported in the output."""
+    errors = {"namespaces": "", "bridge": _attempt(_bridge), "veth": _attempt(_veth)}
+    for capability in detect("doctor").capabilities:
+        errors[capability.name] = "" if capability.available else capability.message
+    json.dump(errors, sys.stdout)
     return 0
 
 
 def _attempt(work: Callable[[], None]) -> str:
+    """Calls `work`, and returns its error message, or an empty string if it succeeds."""
     try:
         work()
     except (NetlinkError, ChaosError, OSError) as error:
@@ -38,7 +41,7 @@ def _bridge() -> None:
 
 
 def _veth() -> None:
-    """A cable from here into a network of another process, as every pod has one."""
+    """Creates a veth pair into the network namespace of another process, as every pod needs."""
     with subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE) as pod, IPRoute() as route:
         try:
             peer = {"ifname": "eth0", "net_ns_pid": pod.pid}

@@ -1,4 +1,4 @@
-"""Programs that parts of the lab start: redis, etcd and Kafka, and what a kind cluster is made with."""
+"""Checks the programs that the lab starts (Redis, etcd, Kafka), and the tools that make a kind cluster."""
 
 import json
 import re
@@ -11,13 +11,16 @@ from faultlab_operator.systems.locks.members import IMAGES
 
 _KIND: Final = "kind clusters only (make kind-up)"
 _KIND_VERSION: Final = "v0.33.0"
-"""Like the next, as in charts/kind.sh; its release notes name the node image of charts/kind.yaml."""
+"""This version and kubectl's match charts/kind.sh.
+
+Its release notes name the node image of charts/kind.yaml.
+"""
 _KUBECTL_VERSION: Final = "v1.34.11"
 _MIN_KIND_VERSION: Final = "v0.32.0"
 """Earlier releases cannot load images into the node image of charts/kind.yaml."""
 _ETCD_VERSION: Final = IMAGES["etcd"].rpartition(":")[2]
 KAFKA: Final = "apache/kafka:4.4.0"
-"""As in the library's scenarios."""
+"""The Kafka image of the library's scenarios."""
 _OLDEST_KUBECTL: Final = (1, 27)
 _LOSSY_ETCD: Final = ((3, 5, 0), (3, 5, 2))
 """According to etcd's changelog, these versions may lose consistency when killed under load."""
@@ -36,11 +39,11 @@ def _image(machine: Machine, name: str, image: str) -> Check:
     """Checks the program that the lab's scenarios would run, without fetching anything."""
     what_for = f"{name} as a system under test"
     try:
-        found = machine.image(image)
+        description = machine.image(image)
     except ImageError as error:
         return Check(name, "missing", what_for, str(error))
-    if found is not None:
-        return Check(name, "ok", what_for, found)
+    if description is not None:
+        return Check(name, "ok", what_for, description)
     return Check(name, "ok", what_for, f"fetched on first use, or by `faultlab images pull {image}`")
 
 
@@ -53,16 +56,17 @@ def _kafka(machine: Machine) -> Check:
 
 def _etcd(machine: Machine) -> Check:
     check = _image(machine, "etcd", IMAGES["etcd"])
-    what_for, where, version = check.what_for, check.found, _version(check.found)
+    what_for, description, version = check.what_for, check.found, _version(check.found)
     if check.status != "ok":
         return check
     fix = f"faultlab images pull {IMAGES['etcd']}" if machine.program("go") else _download_etcd(machine)
-    fixed = next((each for each in _ETCD_STALE_READS_FIXED if version[:2] <= each[:2]), version)
-    if version < fixed:
+    first_fixed = next(
+        (release for release in _ETCD_STALE_READS_FIXED if version[:2] <= release[:2]), version
+    )
+    if version < first_fixed:
         releases = ", ".join(map(_dotted, _ETCD_STALE_READS_FIXED))
-        note = (
-            f"{where}: may fail a scenario by itself, since versions before {releases} can return stale reads"
-        )
+        note = f"{description}: may fail a scenario by itself, "
+        note += f"since versions before {releases} can return stale reads"
         if _LOSSY_ETCD[0] <= version <= _LOSSY_ETCD[1]:
             note += "; 3.5.0 to 3.5.2 may also lose writes when killed under load"
         return Check("etcd", "limited", what_for, note, fix)
@@ -70,7 +74,7 @@ def _etcd(machine: Machine) -> Check:
 
 
 def _download_etcd(machine: Machine) -> str:
-    """Distributions and conda-forge have only old versions."""
+    """Returns the command that installs etcd from GitHub; distributions and conda-forge have old versions."""
     name = f"etcd-{_ETCD_VERSION}-{_platform(machine)}"
     url = f"https://github.com/etcd-io/etcd/releases/download/{_ETCD_VERSION}/{name}.tar.gz"
     return f"curl -fL {url} | tar -xz -C /tmp && sudo install /tmp/{name}/etcd /usr/local/bin/etcd"
@@ -121,14 +125,14 @@ def _kind(machine: Machine) -> Check:
 
 def _kubectl(machine: Machine) -> Check:
     what_for = "optional: `faultlab get` and `apply` work without it"
-    place = _platform(machine).replace("-", "/")
-    url = f"https://dl.k8s.io/release/{_KUBECTL_VERSION}/bin/{place}/kubectl"
+    platform_path = _platform(machine).replace("-", "/")
+    url = f"https://dl.k8s.io/release/{_KUBECTL_VERSION}/bin/{platform_path}/kubectl"
     fix = _download(machine, "kubectl", url)
     if machine.program("kubectl") is None:
         return Check("kubectl", "missing", what_for, "no kubectl on PATH", fix)
-    answer = machine.run(["kubectl", "version", "--client", "-o", "json"])
+    result = machine.run(["kubectl", "version", "--client", "-o", "json"])
     try:
-        text = str(json.loads(answer.output)["clientVersion"]["gitVersion"])
+        text = str(json.loads(result.output)["clientVersion"]["gitVersion"])
     except (ValueError, KeyError, TypeError):
         return Check("kubectl", "limited", what_for, "unknown version", fix)
     if _version(text)[:2] < _OLDEST_KUBECTL:
@@ -147,7 +151,7 @@ def _helm(machine: Machine) -> Check:
 
 
 def _platform(machine: Machine) -> str:
-    """`linux-amd64`, as release files are named."""
+    """Returns the platform as release files name it, such as `linux-amd64`."""
     processor = {"x86_64": "amd64", "AMD64": "amd64", "aarch64": "arm64"}.get(
         machine.processor(), machine.processor()
     )
@@ -163,9 +167,9 @@ def _download(machine: Machine, name: str, url: str) -> str:
 
 
 def _version(text: str) -> tuple[int, ...]:
-    """The first dotted number in a text; empty if there is none."""
+    """Returns the first dotted version number in a text, or an empty tuple if there is none."""
     match = re.search(r"(\d+)\.(\d+)(?:\.(\d+))?", text)
-    return tuple(int(part) for part in match.groups(default="0")) if match else ()
+    return tuple(int(number) for number in match.groups(default="0")) if match else ()
 
 
 def _dotted(version: tuple[int, ...]) -> str:

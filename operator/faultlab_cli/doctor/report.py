@@ -1,4 +1,4 @@
-"""All checks in the order in which they matter, as a table or as JSON, and the exit code."""
+"""Runs all checks in order of importance, and prints them as a table or as JSON."""
 
 import json
 from collections.abc import Sequence
@@ -27,11 +27,11 @@ _STYLES: Final = {"ok": "green", "limited": "yellow", "missing": "red"}
 def checks(machine: Machine | None = None) -> list[Check]:
     """Checks this machine (or the one given) and changes nothing. Takes a second or two."""
     machine = machine or Machine()
-    found = [_system(machine), _python(machine)]
+    results = [_system(machine), _python(machine)]
     if machine.system() == "Linux":
-        found += linux_checks(machine)
-    found += [*program_checks(machine), *_size(machine)]
-    return found
+        results += linux_checks(machine)
+    results += [*program_checks(machine), *_size(machine)]
+    return results
 
 
 def embedded_world_can_run(found: Sequence[Check]) -> bool:
@@ -39,7 +39,7 @@ def embedded_world_can_run(found: Sequence[Check]) -> bool:
 
 
 def render(console: Console, found: Sequence[Check]) -> None:
-    """One line each, what to do below those that lack something, and the conclusion last."""
+    """Prints a line for each check, then the fixes for what is missing, and the conclusion last."""
     table = Table(box=None, pad_edge=False, expand=False)
     for column in ("", "check", "found", "what for"):
         table.add_column(column, overflow="fold", no_wrap=column in ("", "check"))
@@ -62,15 +62,15 @@ def render(console: Console, found: Sequence[Check]) -> None:
 
 def run_doctor(console: Console, as_json: bool, output: Output = Output.table) -> int:
     """Prints the findings. Returns 0 if the embedded world can run here, else 1."""
-    found = checks()
-    able = embedded_world_can_run(found)
+    results = checks()
+    can_run = embedded_world_can_run(results)
     if as_json or output is not Output.table:
-        document = {"embeddedWorld": able, "checks": [_as_json(check) for check in found]}
+        document = {"embeddedWorld": can_run, "checks": [_as_json(check) for check in results]}
         text = json.dumps(document, indent=2) if as_json or output is Output.json else to_yaml(document)
         console.print(text, soft_wrap=True, highlight=False, markup=False)
     else:
-        render(console, found)
-    return 0 if able else 1
+        render(console, results)
+    return 0 if can_run else 1
 
 
 def _as_json(check: Check) -> dict[str, object]:
@@ -94,47 +94,52 @@ def _system(machine: Machine) -> Check:
     name = machine.system()
     if name == "Linux":
         return Check("operating system", "ok", what_for, f"Linux {machine.kernel()}", required=True)
-    shown = {"Darwin": "macOS"}.get(name, name)
+    display_name = {"Darwin": "macOS"}.get(name, name)
     fix = "use a kind cluster (make kind-up, needs Docker), or a Linux machine"
     if name == "Windows":
         fix += ", or WSL 2 (wsl --install)"
-    return Check("operating system", "missing", what_for, f"{shown}: no Linux namespaces", fix, required=True)
+    return Check(
+        "operating system", "missing", what_for, f"{display_name}: no Linux namespaces", fix, required=True
+    )
 
 
 def _python(machine: Machine) -> Check:
     version = machine.python()
-    shown = ".".join(map(str, version))
+    version_text = ".".join(map(str, version))
     what_for = "everything"
     if version[:2] < _OLDEST_PYTHON:
         fix = machine.install("sudo apt install python3.11 python3.11-venv", "sudo dnf install python3.11")
-        return Check("Python", "missing", what_for, f"{shown}: expected 3.11 to 3.14", fix, required=True)
+        return Check(
+            "Python", "missing", what_for, f"{version_text}: expected 3.11 to 3.14", fix, required=True
+        )
     if version[:2] >= _FIRST_UNTESTED_PYTHON:
-        return Check("Python", "limited", what_for, f"{shown}: tried with 3.11 to 3.14 only", required=True)
-    return Check("Python", "ok", what_for, shown, required=True)
+        finding = f"{version_text}: tried with 3.11 to 3.14 only"
+        return Check("Python", "limited", what_for, finding, required=True)
+    return Check("Python", "ok", what_for, version_text, required=True)
 
 
 def _size(machine: Machine) -> list[Check]:
-    found = []
+    results = []
     memory = _available_memory_bytes(machine)
     if memory is not None:
-        found.append(
+        results.append(
             _enough("memory", memory / _GIB, _MEMORY_GIB, "GiB available", "members, load, operator")
         )
     disk = machine.free_disk_bytes() / _GIB
-    found.append(
+    results.append(
         _enough("disk", disk, _DISK_GIB, "GiB free in the home directory", "logs, histories, reports")
     )
-    found.append(_enough("cores", machine.cores(), _CORES, "cores", "members, load, operator at once"))
-    return found
+    results.append(_enough("cores", machine.cores(), _CORES, "cores", "members, load, operator at once"))
+    return results
 
 
 def _enough(name: str, found: float, wanted: float, unit: str, what_for: str) -> Check:
-    """Too little is a limit, not a hindrance: scenarios that get too little load say so themselves."""
-    shown = f"{found:.1f}" if isinstance(found, float) else f"{found}"
+    """Checks the amount of a resource. Too little only counts as limited: a run reports too little load."""
+    amount_text = f"{found:.1f}" if isinstance(found, float) else f"{found}"
     if found >= wanted:
-        return Check(name, "ok", what_for, f"{shown} {unit}")
+        return Check(name, "ok", what_for, f"{amount_text} {unit}")
     fix = f"{wanted:g} or more recommended: with less, runs may be Inconclusive because of too little load"
-    return Check(name, "limited", what_for, f"{shown} {unit}", fix)
+    return Check(name, "limited", what_for, f"{amount_text} {unit}", fix)
 
 
 def _available_memory_bytes(machine: Machine) -> int | None:

@@ -1,4 +1,4 @@
-"""Checks a student's file in a process of its own, which can be ended whatever the code does."""
+"""Checks a student's file in a separate process, which can be killed whatever the code does."""
 
 import contextlib
 import io
@@ -21,13 +21,13 @@ _MAX_MEMORY_BYTES: Final = 2 * 2**30
 
 
 def read(path: Path) -> bytes:
-    """Returns the file, or enough of a huge one for the check to refuse it. Raises OSError."""
+    """Returns the file's content, or enough of a huge file for the check to refuse it. Raises OSError."""
     with path.open("rb") as file:
         return file.read(_MAX_BYTES)
 
 
 def decode(source: bytes) -> str:
-    """Reads source as Python does, but never fails: some editors on Windows save in other encodings."""
+    """Decodes source code as Python does, but never fails: some editors on Windows use other encodings."""
     encoding = "utf-16" if source.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"
     if encoding != "utf-16":
         with contextlib.suppress(SyntaxError):
@@ -36,18 +36,18 @@ def decode(source: bytes) -> str:
 
 
 def check_apart(name: str, code: str, limit_s: float = LIMIT_S) -> Result:
-    """Returns the result of `check` from another process."""
+    """Checks the code for the exercise `name` in a subprocess. A timeout or a crash gives an error result."""
     # -P: a file in the student's folder, such as random.py, must not stand in for a module.
     command = [sys.executable, "-P", "-m", __name__, name]
     try:
-        done = subprocess.run(
+        process = subprocess.run(
             command, input=code.encode(), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, timeout=limit_s
         )
-        return msgspec.json.decode(done.stdout, type=Result)
+        return msgspec.json.decode(process.stdout, type=Result)
     except subprocess.TimeoutExpired:
         message = f"Your code was stopped after {limit_s:g} s. Does it sleep, or compute something huge?"
     except msgspec.DecodeError:
-        message = f"Python ended with the exit code {done.returncode} while it ran your code."
+        message = f"Python ended with the exit code {process.returncode} while it ran your code."
     return Result(outcome="error", message=message)
 
 

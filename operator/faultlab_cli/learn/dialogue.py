@@ -23,14 +23,17 @@ class Left(Exception):
 
 
 def reading_console() -> Console:
-    """A console whose lines are short enough to read."""
+    """Creates a console whose lines are short enough to read comfortably."""
     console = PipedConsole(highlight=False)
     console.width = min(console.width, MAX_WIDTH)
     return console
 
 
 class Dialogue:
-    """A person sets the pace. A pipe supplies only the answers to questions, one on each line."""
+    """Prints a lesson's text and reads the student's answers.
+
+    At a terminal, the student sets the pace. A pipe only supplies the answers to questions, one on each line.
+    """
 
     def __init__(self) -> None:
         self.console = reading_console()
@@ -44,12 +47,12 @@ class Dialogue:
             self.console.print(Text(paragraph, style=style), end="\n\n")
 
     def offer(self, text: str, command: str) -> None:
-        """A command is never wrapped, so that it can be copied."""
+        """Prints a text and a command below it. The command is never wrapped, so that it can be copied."""
         self.console.print(Text(text))
         self.console.print(Text(f"  {command}", style="bold"), soft_wrap=True, end="\n\n")
 
     def read(self, prompt: str = "") -> str:
-        """A line, in lower case. Raises Left."""
+        """Prompts for a line, and returns it stripped and in lower case. Raises StudentQuit."""
         if prompt:
             self.console.print(Text(prompt, style="dim"), end=" ", soft_wrap=True)
         line = self._line()
@@ -62,32 +65,37 @@ class Dialogue:
         return answer
 
     def wait(self) -> None:
-        """Until a person has read what is on the screen. Raises Left."""
+        """Waits for Enter, if the input is a terminal. Raises StudentQuit."""
         if self.paced:
             self.read("Press Enter to go on.")
 
     def choose(self, answers: Sequence[str]) -> int:
-        """The index of the chosen answer. Raises Left, and CliError if a pipe has something else."""
+        """Offers the answers as multiple choice, and returns the index of the chosen one.
+
+        Raises StudentQuit. Raises CliError if a pipe supplies anything but an offered letter or number.
+        """
         letters = string.ascii_lowercase[: len(answers)]
-        listed = Table.grid(padding=(0, 1))
-        listed.add_column(style="bold", no_wrap=True)
-        listed.add_column(overflow="fold")
+        grid = Table.grid(padding=(0, 1))
+        grid.add_column(style="bold", no_wrap=True)
+        grid.add_column(overflow="fold")
         for letter, answer in zip(letters, answers, strict=True):
-            listed.add_row(f"  {letter})", answer)
-        self.console.print(listed)
+            grid.add_row(f"  {letter})", answer)
+        self.console.print(grid)
         self.console.print()
-        offered = f"{', '.join(letters[:-1])} or {letters[-1]}"
+        letters_text = f"{', '.join(letters[:-1])} or {letters[-1]}"
         while True:
-            typed = self.read(f"Your answer ({offered}):").removesuffix(")")
+            typed = self.read(f"Your answer ({letters_text}):").removesuffix(")")
             for index, letter in enumerate(letters):
                 if typed in (letter, str(index + 1)):
                     return index
             if not self.paced:
-                raise CliError(f"{typed[:MAX_ANSWER]!r} is not an answer: give {offered}, one on each line")
-            self.say(f"Type {offered} and press Enter, or q to leave.")
+                raise CliError(
+                    f"{typed[:MAX_ANSWER]!r} is not an answer: give {letters_text}, one on each line"
+                )
+            self.say(f"Type {letters_text} and press Enter, or q to leave.")
 
     def interrupted_within(self, seconds: float) -> bool:
-        """Whether the person presses Enter in that time."""
+        """Waits up to `seconds`, and returns whether the student pressed Enter."""
         if sys.platform == "win32":
             import msvcrt
 

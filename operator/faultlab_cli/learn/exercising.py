@@ -20,7 +20,7 @@ _POLL_S: Final = 0.2
 
 
 class Session:
-    """One exercise and the student's file, which is only ever created and read."""
+    """One exercise and the student's file, which the session creates and reads but never changes."""
 
     def __init__(self, exercise: Exercise, path: Path) -> None:
         self._exercise, self._path = exercise, path
@@ -30,7 +30,10 @@ class Session:
         self._result: Result | None = None
 
     def work(self, *, once: bool) -> bool:
-        """Checks the file, and at a terminal again on each change. Returns False if a single check fails."""
+        """Checks the file. At a terminal, and unless `once` is set, checks it again on each change.
+
+        Returns False only if the file was checked just once and did not pass.
+        """
         dialogue = self._dialogue
         watches = dialogue.paced and not once
         created = self._create()
@@ -50,7 +53,7 @@ class Session:
             return True
 
     def print_hint(self) -> None:
-        """Prints the next hint, or all of them once there is no other."""
+        """Prints the next hint, or all hints once each has been shown."""
         hints = self._exercise.hints
         numbers = [self._hints_shown] if self._hints_shown < len(hints) else range(len(hints))
         self._dialogue.say(*(f"Hint {number + 1} of {len(hints)}: {hints[number]}" for number in numbers))
@@ -66,6 +69,7 @@ class Session:
         return self._result is not None and self._result.outcome == "passed"
 
     def _create(self) -> bool:
+        """Creates the student's file from the exercise's stub. Returns False if the file exists already."""
         if self._path.exists() and not self._path.is_file():
             raise CliError(f"{self._path} is not a file; name another with --file")
         try:
@@ -80,22 +84,25 @@ class Session:
         return True
 
     def _wait(self) -> None:
-        """Handles the next change of the file, or the next line that the student types. Raises Left."""
+        """Handles the next change of the file, or the next line that the student types.
+
+        Raises StudentQuit.
+        """
         run = self._result.run if self._result else None
         keys = f"h: hint, {'w: walk through the steps, ' if run else ''}s: solution, q: leave"
         self._dialogue.say(
             f"Save {self._path} to run it again, or type a letter and Enter. {keys}", style="dim"
         )
-        seen = self._checked
+        previous = self._checked
         while not _is_typed_within(_POLL_S):
             try:
                 latest = answer.read(self._path)
             except OSError:
                 continue  # Many editors save by replacing the file.
-            if latest == seen != self._checked:  # Twice the same, so the editor has finished writing.
+            if latest == previous != self._checked:  # Twice the same, so the editor has finished writing.
                 self._check(latest)
                 return
-            seen = latest
+            previous = latest
         match self._dialogue.read():
             case "h" | "hint":
                 self.print_hint()
@@ -127,8 +134,8 @@ class Session:
             self._print_error(result, code)
 
     def _print_error(self, result: Result, code: str) -> None:
-        place = f"{self._path}, line {result.line}" if result.line else str(self._path)
-        self._dialogue.say(f"{place}: {result.message}", style="bold yellow")
+        location = f"{self._path}, line {result.line}" if result.line else str(self._path)
+        self._dialogue.say(f"{location}: {result.message}", style="bold yellow")
         lines = code.split("\n")
         if result.line and result.line <= len(lines):
             self._dialogue.say(f"    {escape_controls(lines[result.line - 1].strip()[:200])}")
@@ -138,9 +145,11 @@ class Session:
         progress.mark_done("exercises", name)
         self._dialogue.say(f"Passed. {result.message}", style="bold green")
         self._dialogue.offer("To compare it with the lab's own code:", f"faultlab exercise {name} --solution")
-        names, done = [each.name for each in catalogue()], progress.done("exercises")
-        if later := [each for each in names[names.index(name) + 1 :] if each not in done]:
-            self._dialogue.offer("Next:", f"faultlab exercise {later[0]}")
+        names, done = [exercise.name for exercise in catalogue()], progress.done("exercises")
+        if remaining := [
+            later_name for later_name in names[names.index(name) + 1 :] if later_name not in done
+        ]:
+            self._dialogue.offer("Next:", f"faultlab exercise {remaining[0]}")
 
 
 def _is_typed_within(seconds: float) -> bool:

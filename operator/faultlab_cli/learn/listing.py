@@ -1,4 +1,4 @@
-"""The list of lessons and exercises, with what is done."""
+"""Lists the lessons and exercises, and marks those that the student has done."""
 
 import shutil
 import textwrap
@@ -10,7 +10,7 @@ import typer
 from faultlab.course.documents import Contents
 
 _MIN_TITLE: Final = 30
-"""With less room than this beside the names, titles get a line of their own."""
+"""The room that titles need beside the names. If there is less, each title gets a line of its own."""
 
 
 class Listed(Protocol):
@@ -26,9 +26,14 @@ class Listed(Protocol):
 def print_course(
     contents: Contents, done: Collection[str], exercises: Sequence[Listed], solved: Collection[str]
 ) -> None:
-    """Ends with the first path and what to do next, as the end is what stays on the screen."""
-    lessons = {entry.name: entry for chapter in contents.chapters for entry in chapter.lessons}
-    column = max(len(each.name) for each in (*lessons.values(), *exercises))
+    """Prints the whole course.
+
+    The first path and the next lesson come last, so that they stay on the screen.
+    """
+    lessons: dict[str, Listed] = {}
+    for chapter in contents.chapters:
+        lessons.update({entry.name: entry for entry in chapter.lessons})
+    column = max(len(entry.name) for entry in (*lessons.values(), *exercises))
     for number, chapter in enumerate(contents.chapters, start=1):
         _print_section(f"{number}. {chapter.title}", chapter.lessons, done, column)
     if exercises:
@@ -39,12 +44,12 @@ def print_course(
     first_path = [lessons[name] for name in contents.first_path]
     _print_section("The first path: start here, for about an hour", first_path, done, column)
     _print_wrapped(f"You have done {len(lessons.keys() & done)} of {len(lessons)} lessons. Start anywhere.")
-    if following := next_lesson(contents, done):
-        typer.echo(f"Next: faultlab learn {following}")
+    if next_name := next_lesson(contents, done):
+        typer.echo(f"Next: faultlab learn {next_name}")
 
 
 def print_exercises(exercises: Sequence[Listed], solved: Collection[str]) -> None:
-    column = max(len(each.name) for each in exercises)
+    column = max(len(exercise.name) for exercise in exercises)
     _print_section("Exercises: faultlab exercise NAME", exercises, solved, column)
 
 
@@ -56,16 +61,19 @@ def print_matches(
     _print_section("Lessons: faultlab learn NAME", lessons, done, column)
     if exercises:
         _print_section("Exercises: faultlab exercise NAME", exercises, solved, column)
-    if following := next((lesson.name for lesson in lessons if lesson.name not in done), None):
-        typer.echo(f"Next: faultlab learn {following}")
+    if next_name := next((lesson.name for lesson in lessons if lesson.name not in done), None):
+        typer.echo(f"Next: faultlab learn {next_name}")
 
 
 def next_lesson(contents: Contents, done: Collection[str], after: str = "") -> str | None:
-    """The first that is not done: on the first path, and then in the guide's order.
+    """Returns the name of the first lesson that is not done: on the first path, then in the course's order.
 
-    A student who has just taken a lesson off the first path goes on from there.
+    The search starts behind the lesson `after`. If that lesson is not on the first path, it continues from
+    there in the course's order.
     """
-    in_order = [entry.name for chapter in contents.chapters for entry in chapter.lessons]
+    in_order: list[str] = []
+    for chapter in contents.chapters:
+        in_order += [entry.name for entry in chapter.lessons]
     path = list(contents.first_path) if after in ("", *contents.first_path) else in_order
     later = path[path.index(after) + 1 :] if after in path else []
     return next((name for name in (*later, *contents.first_path, *in_order) if name not in done), None)
@@ -74,12 +82,12 @@ def next_lesson(contents: Contents, done: Collection[str], after: str = "") -> s
 def _print_section(title: str, entries: Iterable[Listed], done: Collection[str], column: int) -> None:
     _print_wrapped(title, bold=True)
     for entry in entries:
-        start = f"  [{'x' if entry.name in done else ' '}] {entry.name:{column}}  "
-        if _width() - len(start) < _MIN_TITLE:
-            typer.echo(start.rstrip())
-            start = " " * 8
+        prefix = f"  [{'x' if entry.name in done else ' '}] {entry.name:{column}}  "
+        if _width() - len(prefix) < _MIN_TITLE:
+            typer.echo(prefix.rstrip())
+            prefix = " " * 8
         typer.echo(
-            textwrap.fill(entry.title, _width(), initial_indent=start, subsequent_indent=" " * len(start))
+            textwrap.fill(entry.title, _width(), initial_indent=prefix, subsequent_indent=" " * len(prefix))
         )
     typer.echo()
 

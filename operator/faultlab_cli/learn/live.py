@@ -23,7 +23,10 @@ from faultlab_operator.course.stored import run_of
 
 
 def run_live(lesson: Lesson, settings: Mapping[str, Value]) -> Run:
-    """In the embedded world, which is started if none runs. Raises CliError or CourseError."""
+    """Runs the lesson in the embedded world, which is started if necessary.
+
+    Raises CliError or CourseError.
+    """
     if sys.platform != "linux":
         raise CliError("real processes need Linux: leave --live out")
     console = PipedConsole()
@@ -37,7 +40,7 @@ def run_live(lesson: Lesson, settings: Mapping[str, Value]) -> Run:
 
 
 def run_in(kube: Kube, namespace: str, lesson: Lesson, settings: Mapping[str, Value]) -> Run:
-    """Prints nothing: the scenario's title and its verdict would give the answer away."""
+    """Runs the lesson's scenario silently, because its title and its verdict would give the answer away."""
     manifest = manifest_of(lesson.scenario(settings), SCENARIOS.folder)
     running = RunningScenario(kube, OperatorPod(kube), manifest, namespace, Console(file=io.StringIO()))
     with tempfile.TemporaryDirectory(prefix="faultlab-lesson-") as folder:

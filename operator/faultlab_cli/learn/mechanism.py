@@ -32,17 +32,20 @@ _AXIS_CHARACTERS: Final = 24
 
 
 def state_tables(state: Sequence[Panel], before: Sequence[Panel], *, only_changed: bool = False) -> Group:
-    """A table for each panel. `only_changed` leaves out the tables and notes that `before` had too."""
+    """Renders a table for each panel of `state`, and marks the cells that differ from `before`.
+
+    With `only_changed`, tables and notes that are the same as in `before` are left out.
+    """
     earlier = {panel.title: as_table(_folded_like(panel, state)) for panel in before}
-    parts: list[RenderableType] = []
+    renderables: list[RenderableType] = []
     for table in map(as_table, state):
         old = earlier.get(table.title)
         if not table.rows or (only_changed and old is not None and _settled(old) == _settled(table)):
             continue
-        parts += [Text(table.title, style="underline"), _drawn(table, old)]
+        renderables += [Text(table.title, style="underline"), _drawn(table, old)]
         if table.note and not (only_changed and old is not None and old.note == table.note):
-            parts.append(Text(table.note, style="dim"))
-    return Group(*(Padding(part, (0, 0, 0, 2), expand=False) for part in parts))
+            renderables.append(Text(table.note, style="dim"))
+    return Group(*(Padding(renderable, (0, 0, 0, 2), expand=False) for renderable in renderables))
 
 
 def is_same(state: Sequence[Panel], before: Sequence[Panel]) -> bool:
@@ -51,7 +54,7 @@ def is_same(state: Sequence[Panel], before: Sequence[Panel]) -> bool:
 
 
 def as_table(panel: Panel) -> Table:
-    """Any panel as rows and columns."""
+    """Converts any panel to rows and columns."""
     match panel:
         case Table():
             return panel
@@ -73,11 +76,14 @@ def as_table(panel: Panel) -> Table:
 
 
 def _folded_like(before: Panel, state: Sequence[Panel]) -> Panel:
-    """Logs are folded anew for each step. A log that differs only in that has not changed."""
-    now = next((panel for panel in state if panel.title == before.title), None)
-    if not isinstance(before, Logs) or not isinstance(now, Logs):
+    """Returns the panel `before`, with its unchanged logs folded as they are in `state`.
+
+    Logs are folded anew for each step, and a log that differs only in its folding has not changed.
+    """
+    current_panel = next((panel for panel in state if panel.title == before.title), None)
+    if not isinstance(before, Logs) or not isinstance(current_panel, Logs):
         return before
-    current, logs = {log.name: log.entries for log in now.logs}, []
+    current, logs = {log.name: log.entries for log in current_panel.logs}, []
     for log in before.logs:
         entries = current.get(log.name, ())
         is_refolded = _spans(entries) != _spans(log.entries) and _by_index(entries) == _by_index(log.entries)
@@ -90,9 +96,12 @@ def _spans(entries: Sequence[Entry]) -> list[tuple[int, int]]:
 
 
 def _by_index(entries: Sequence[Entry]) -> dict[int, tuple[int | None, bool]]:
-    return {
-        index: (each.term, each.settled) for each in entries for index in range(each.first, each.last + 1)
-    }
+    """Returns the term of each log index, and whether its entry is settled."""
+    by_index: dict[int, tuple[int | None, bool]] = {}
+    for entry in entries:
+        for index in range(entry.first, entry.last + 1):
+            by_index[index] = (entry.term, entry.settled)
+    return by_index
 
 
 def _logs(panel: Logs) -> Table:
@@ -102,7 +111,7 @@ def _logs(panel: Logs) -> Table:
 
 
 def _entry(entry: Entry) -> str:
-    """`[4:t2:x=1]`, without spaces, so that no line ends within it."""
+    """Formats a log entry as `[4:t2:x=1]`. It has no spaces, so that no line wraps within it."""
     parts = [str(entry.first) if entry.first == entry.last else f"{entry.first}-{entry.last}"]
     if entry.term is not None:
         parts.append(f"t{entry.term}")
@@ -136,36 +145,44 @@ def _ring(panel: Ring) -> Table:
 
 
 def _schedule(panel: Schedule) -> Table:
-    """Two transactions get a column each. The SQL of more would not fit side by side."""
+    """Tabulates a schedule.
+
+    Two transactions get a column each; the SQL of more would not fit side by side.
+    """
     side_by_side = len(panel.transactions) <= 2
     rows = []
-    for number, each in enumerate(panel.statements, 1):
-        lines = (each.text, each.sql, each.result and f"→ {each.result}")
-        cell = Cell(text="\n".join(filter(None, lines)), tone=each.tone)
+    for number, statement in enumerate(panel.statements, 1):
+        lines = (statement.text, statement.sql, statement.result and f"→ {statement.result}")
+        cell = Cell(text="\n".join(filter(None, lines)), tone=statement.tone)
         if side_by_side:
             rows.append(
-                row(str(number), *(cell if name == each.transaction else "" for name in panel.transactions))
+                row(
+                    str(number),
+                    *(cell if name == statement.transaction else "" for name in panel.transactions),
+                )
             )
         else:
-            rows.append(row(str(number), each.transaction, cell))
+            rows.append(row(str(number), statement.transaction, cell))
     columns = ("", *panel.transactions) if side_by_side else ("", "", "")
     return Table(title=panel.title, note=panel.note, columns=columns, rows=tuple(rows))
 
 
 def _cycle(panel: Cycle) -> Table:
-    following = (*panel.dependencies[1:], *panel.dependencies[:1])
-    pairs = zip(panel.dependencies, following, strict=True)
-    rows = tuple(row(f"{one.name} → {other.name}", one.why) for one, other in pairs)
+    successors = (*panel.dependencies[1:], *panel.dependencies[:1])
+    pairs = zip(panel.dependencies, successors, strict=True)
+    rows = tuple(
+        row(f"{dependency.name} → {successor.name}", dependency.why) for dependency, successor in pairs
+    )
     return Table(title=panel.title, note=panel.note, columns=("", ""), rows=rows)
 
 
 def _lane(lane: Lane, panel: Timeline) -> Row:
-    def place(second: float) -> int:
+    def column_at(second: float) -> int:
         return min(int(second / panel.seconds * _AXIS_CHARACTERS), _AXIS_CHARACTERS - 1)
 
-    bar = ["·"] * (place(panel.now) + 1)
+    bar = ["·"] * (column_at(panel.now) + 1)
     for span in lane.spans:
-        for index in range(place(span.start), place(min(span.end, panel.now)) + 1):
+        for index in range(column_at(span.start), column_at(min(span.end, panel.now)) + 1):
             bar[index] = "█"
     return row(
         lane.name, Cell(text="".join(bar), tone=lane.tone, ticking=True), Cell(text=lane.text, tone=lane.tone)
@@ -173,29 +190,29 @@ def _lane(lane: Lane, panel: Timeline) -> Row:
 
 
 def _settled(table: Table) -> dict[tuple[str, int], tuple[str, str]]:
-    """What each cell says, by row and place, without those that change with time alone."""
-    return {
-        (each.name, place): (cell.text, cell.detail)
-        for each in table.rows
-        for place, cell in enumerate(each.cells)
-        if not cell.ticking
-    }
+    """Returns each cell's text and detail by row name and column, except for cells that tick with time."""
+    contents: dict[tuple[str, int], tuple[str, str]] = {}
+    for table_row in table.rows:
+        for column, cell in enumerate(table_row.cells):
+            if not cell.ticking:
+                contents[table_row.name, column] = (cell.text, cell.detail)
+    return contents
 
 
 def _drawn(table: Table, before: Table | None) -> rich.table.Table:
-    drawn = rich.table.Table(box=None, pad_edge=False, header_style="dim", show_header=any(table.columns))
+    rendered = rich.table.Table(box=None, pad_edge=False, header_style="dim", show_header=any(table.columns))
     for column in table.columns:
-        drawn.add_column(Text(column), overflow="fold")
+        rendered.add_column(Text(column), overflow="fold")
     old = None if before is None else _settled(before)
-    for each in table.rows:
-        drawn.add_row(Text(each.name), *_cells(each, old))
-    return drawn
+    for table_row in table.rows:
+        rendered.add_row(Text(table_row.name), *_cells(table_row, old))
+    return rendered
 
 
 def _cells(of: Row, old: dict[tuple[str, int], tuple[str, str]] | None) -> Iterator[Text]:
-    for place, cell in enumerate(of.cells):
+    for column, cell in enumerate(of.cells):
         text = Text(f"{cell.text} ({cell.detail})" if cell.detail else cell.text, style=STYLES[cell.tone])
-        is_changed = old is not None and old.get((of.name, place), ("", "")) != (cell.text, cell.detail)
+        is_changed = old is not None and old.get((of.name, column), ("", "")) != (cell.text, cell.detail)
         if is_changed and not cell.ticking:
             text.append(f" {CHANGED}", style="bold")
         yield text

@@ -1,6 +1,7 @@
 """Draws members, messages, cut links and series with characters."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import product
 from typing import Final
 
 from rich import box
@@ -19,33 +20,33 @@ _ASCII_BARS: Final = " .:-=+*%#"
 def picture(
     members: Sequence[Member], cut: Sequence[tuple[str, str]], messages: Iterable[Message] = ()
 ) -> Group:
-    """A box for each member, and under them a line for each message and for what is cut."""
+    """Draws a box for each member, and below the boxes a line for each message and for the cut links."""
     lines = [_lines(member) for member in members]
     height = max(map(len, lines), default=0)
     boxes = [
         Panel(
-            Text("\n").join(own + [Text()] * (height - len(own))),
+            Text("\n").join(member_lines + [Text()] * (height - len(member_lines))),
             box=box.HEAVY if member.tone == "main" else box.ROUNDED,
             border_style=STYLES[member.tone] if member.state == "up" else "dim",
             expand=False,
         )
-        for member, own in zip(members, lines, strict=True)
+        for member, member_lines in zip(members, lines, strict=True)
     ]
     cuts = (Text(f"  {line}", style="red") for line in _cuts(cut))
     return Group(Columns(boxes, padding=(0, 1)), *map(_arrow, messages), *cuts)
 
 
 def bars(series: Series, width: int, *, top: float, ascii_only: bool) -> str:
-    """The series in at most `width` characters, where a full one stands for `top` and only zero is blank."""
+    """Draws the series in at most `width` characters. A full bar stands for `top`, and only zero is blank."""
     levels = _ASCII_BARS if ascii_only else _BARS
     values = [value for _, value in series.points]
     width = min(width, len(values))
-    drawn = []
+    characters = []
     for column in range(width):
-        part = values[column * len(values) // width : (column + 1) * len(values) // width]
-        mean = sum(part) / len(part)
-        drawn.append(levels[max(1, round(mean / top * (len(levels) - 1)))] if mean > 0 else levels[0])
-    return "".join(drawn)
+        bucket = values[column * len(values) // width : (column + 1) * len(values) // width]
+        mean = sum(bucket) / len(bucket)
+        characters.append(levels[max(1, round(mean / top * (len(levels) - 1)))] if mean > 0 else levels[0])
+    return "".join(characters)
 
 
 def _lines(member: Member) -> list[Text]:
@@ -62,21 +63,21 @@ def _arrow(message: Message) -> Text:
 
 
 def _cuts(cut: Sequence[tuple[str, str]]) -> Iterator[str]:
-    """A partition is one line, however many links it cuts."""
+    """Yields lines that describe the cut links. A partition is one line, however many links it cuts."""
     unreachable: dict[str, list[str]] = {}
     for source, target in sorted(set(cut)):
         unreachable.setdefault(source, []).append(target)
     sides: dict[tuple[str, ...], list[str]] = {}
     for source, others in unreachable.items():
         sides.setdefault(tuple(others), []).append(source)
-    shown: set[tuple[str, str]] = set()
+    described: set[tuple[str, str]] = set()
     for targets, sources in sides.items():
-        links = {(source, target) for source in sources for target in targets}
-        if links <= shown:
+        links = set(product(sources, targets))
+        if links <= described:
             continue
-        back = {(target, source) for source, target in links}
-        if back <= set(cut):
-            shown |= back
+        reverse_links = {(target, source) for source, target in links}
+        if reverse_links <= set(cut):
+            described |= reverse_links
             yield f"cut: {', '.join(sources)} <-/-> {', '.join(targets)}"
         else:
             yield f"cut one way: {', '.join(sources)} -/-> {', '.join(targets)}"

@@ -1,7 +1,7 @@
-"""What the student has done, kept on their machine.
+"""Stores on the student's machine which lessons and exercises they have done.
 
-Each lesson or exercise that is done is an empty file. So there is nothing to parse, no damaged file can lose
-another's progress, and two terminals need no lock.
+Each lesson or exercise that is done is an empty file. So there is nothing to parse, a damaged file cannot
+lose other progress, and two terminals need no lock.
 """
 
 import shutil
@@ -15,12 +15,11 @@ Kind = Literal["lessons", "exercises"]
 
 
 def folder() -> Path:
-    """Where progress is kept."""
     return home() / "progress"
 
 
 def done(kind: Kind) -> set[str]:
-    """The names of what is done."""
+    """Returns the names of the lessons or exercises that the student has done."""
     try:
         return {path.name for path in (folder() / kind).iterdir()}
     except OSError:
@@ -28,7 +27,7 @@ def done(kind: Kind) -> set[str]:
 
 
 def mark_done(kind: Kind, name: str) -> None:
-    """Only warns if that cannot be saved: the student has learned it all the same."""
+    """Records a lesson or exercise as done. If that cannot be saved, only prints a warning."""
     try:
         # The embedded world keeps its keys in the same home.
         home().mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -39,7 +38,7 @@ def mark_done(kind: Kind, name: str) -> None:
 
 
 def reset() -> None:
-    """Forgets all of it. Raises OSError."""
+    """Deletes all progress. Raises OSError."""
     if folder().is_dir() and not folder().is_symlink():
         shutil.rmtree(folder())
     else:

@@ -10,7 +10,10 @@ from faultlab_cli.errors import CliError
 
 
 def run_of(lesson: Lesson, settings: Mapping[str, Value], seed: int, *, live: bool = False) -> Run:
-    """Raises CliError or CourseError."""
+    """Returns the lesson's run: live if requested, else simulated, else recorded.
+
+    Raises CliError or CourseError.
+    """
     if live:
         from faultlab_cli.learn.live import run_live
 

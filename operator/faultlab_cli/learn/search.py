@@ -10,17 +10,17 @@ MIN_PREFIX_LENGTH = 4
 
 def lessons_on(topic: str) -> list[Listed]:
     """Returns the lessons whose name, title, chapter, situation or system mention the topic."""
-    found: list[Listed] = []
+    matches: list[Listed] = []
     for chapter in play.contents().chapters:
         for entry in chapter.lessons:
             lesson = catalogue.decode(catalogue.FOLDER / f"{entry.name}.toml")
             texts = [entry.name, entry.title, chapter.title, *lesson.covers]
-            texts += [part if isinstance(part, str) else part.text for part in lesson.situation]
+            texts += [passage if isinstance(passage, str) else passage.text for passage in lesson.situation]
             if lesson.simulated is not None:
                 texts.append(str(lesson.simulated.get("system")))
             if _mentions(" ".join(texts), topic):
-                found.append(entry)
-    return found
+                matches.append(entry)
+    return matches
 
 
 def exercises_on(topic: str) -> list[Listed]:
@@ -33,9 +33,9 @@ def exercises_on(topic: str) -> list[Listed]:
 
 def _mentions(text: str, topic: str) -> bool:
     """Whether each word of the topic is a word of the text, or begins one."""
-    words, wanted = set(words_of(text)), key_of(topic)
-    for prefix in wanted:
+    words, topic_words = set(words_of(text)), key_of(topic)
+    for prefix in topic_words:
         begins_word = len(prefix) >= MIN_PREFIX_LENGTH and any(word.startswith(prefix) for word in words)
         if prefix not in words and not begins_word:
             return False
-    return bool(wanted)
+    return bool(topic_words)

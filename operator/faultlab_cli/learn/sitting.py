@@ -21,11 +21,11 @@ RunOf = Callable[[Mapping[str, Value]], Run]
 """Makes the lesson's run with these settings."""
 
 _TWO_COLUMNS_FROM: Final = 60
-"""In a narrower terminal, the steps of two runs are listed one run after the other."""
+"""The terminal width needed to list the steps of two runs side by side, and not one run after the other."""
 
 
 def take(lesson: Lesson, settings: Mapping[str, Value], run_of: RunOf, dialogue: Dialogue) -> None:
-    """Raises `dialogue.Left` if the student leaves before the end."""
+    """Leads the student through the lesson. Raises StudentQuit if the student leaves before the end."""
     opening = play.opening(lesson, settings)
     _situation(dialogue, opening)
 
@@ -48,8 +48,8 @@ def take(lesson: Lesson, settings: Mapping[str, Value], run_of: RunOf, dialogue:
     dialogue.wait()
 
     dialogue.heading("6. Change one thing")
-    other = run_of(_other_settings(dialogue, opening))
-    _both_runs(dialogue, play.side_by_side(lesson, run, other), run, other)
+    other_run = run_of(_other_settings(dialogue, opening))
+    _both_runs(dialogue, play.side_by_side(lesson, run, other_run), run, other_run)
 
     dialogue.heading("7. In an interview")
     dialogue.say(" ".join(outcome.interview))
@@ -67,7 +67,7 @@ def take(lesson: Lesson, settings: Mapping[str, Value], run_of: RunOf, dialogue:
 
 
 def offer_variations(lesson: Lesson, dialogue: Dialogue) -> None:
-    """The options with which the lesson can be taken again."""
+    """Prints the options with which the lesson can be taken again."""
     options = Table.grid(padding=(0, 2))
     options.add_column(overflow="fold")
     options.add_column(overflow="fold")
@@ -100,7 +100,7 @@ def _suggest(dialogue: Dialogue, suggestion: Suggestion) -> None:
 
 
 def _wants_the_answer(dialogue: Dialogue) -> bool:
-    """A person is asked. A pipe cannot ask for it, so it always gets the answer."""
+    """Asks whether to show a suggestion's answer. A pipe cannot be asked, so it always gets the answer."""
     if not dialogue.paced:
         return True
     try:
@@ -138,7 +138,7 @@ def _observation(dialogue: Dialogue, outcome: LessonOutcome, run: Run) -> None:
     dialogue.heading("4. What happened?")
     if outcome.question != "What happened?":
         dialogue.say(outcome.question)
-    reply = outcome.observations[dialogue.choose([each.text for each in outcome.observations])]
+    reply = outcome.observations[dialogue.choose([observation.text for observation in outcome.observations])]
     dialogue.say(*reply.paragraphs)
     if reply.right:
         dialogue.wait()
@@ -148,15 +148,15 @@ def _observation(dialogue: Dialogue, outcome: LessonOutcome, run: Run) -> None:
 
 def _other_settings(dialogue: Dialogue, opening: Opening) -> dict[str, Value]:
     control = opening.controls[0]
-    now = next(option for option in control.options if option.value == opening.settings[control.name])
-    others = [option for option in control.options if option is not now]
+    current = next(option for option in control.options if option.value == opening.settings[control.name])
+    others = [option for option in control.options if option is not current]
     dialogue.say(opening.invitation)
     if dialogue.paced and len(others) > 1:
-        dialogue.say(f"{control.title}: it was {now.label}. What shall it be now?")
+        dialogue.say(f"{control.title}: it was {current.label}. What shall it be now?")
         chosen = others[dialogue.choose([option.label for option in others])]
     else:
         chosen = next(option for option in others if option.value == opening.other_settings[control.name])
-        dialogue.say(f"{control.title}: {chosen.label}, instead of {now.label}.")
+        dialogue.say(f"{control.title}: {chosen.label}, instead of {current.label}.")
         dialogue.wait()
     return opening.settings | {control.name: chosen.value}
 
@@ -168,8 +168,8 @@ def _both_runs(dialogue: Dialogue, compared: SideBySide, run: Run, other: Run) -
         dialogue.console.print(_steps(labels, runs))
         dialogue.console.print()
     else:
-        for label, each in zip(labels, runs, strict=True):
-            dialogue.console.print(_steps([label], [each]))
+        for label, single_run in zip(labels, runs, strict=True):
+            dialogue.console.print(_steps([label], [single_run]))
             dialogue.console.print()
     dialogue.wait()
     _series(dialogue, labels, runs)
@@ -196,19 +196,19 @@ def _moment(step: Step | None) -> Text:
 
 
 def _series(dialogue: Dialogue, labels: Sequence[str], runs: Sequence[Run]) -> None:
-    """Each quantity that both runs have, on one scale."""
+    """Draws each series that both runs have, on a common scale."""
     console = dialogue.console
-    of_second = {series.title: series for series in runs[1].series}
+    second_by_title = {series.title: series for series in runs[1].series}
     for first in runs[0].series:
-        second = of_second.get(first.title)
+        second = second_by_title.get(first.title)
         if second is None or not first.points or not second.points:
             continue
-        top = max(value for series in (first, second) for _, value in series.points)
+        top = max(value for _, value in (*first.points, *second.points))
         console.print(Text(f"{first.title} (a full bar is {texts.show(top, 'number')})", style="bold"))
         for label, series in zip(labels, (first, second), strict=True):
             console.print(f"  {label}, over {texts.duration(series.points[-1][0] - series.points[0][0])}")
-            drawn = bars(series, console.width - 4, top=top, ascii_only=console.options.ascii_only)
-            console.print(f"  |{drawn}|")
+            chart = bars(series, console.width - 4, top=top, ascii_only=console.options.ascii_only)
+            console.print(f"  |{chart}|")
         console.print()
 
 

@@ -13,26 +13,29 @@ from faultlab_cli.learn.mechanism import CHANGED, is_same, state_tables
 from faultlab_cli.learn.pictures import picture
 
 STEP_S: Final = 2.5
-"""How long a step stays while the run plays by itself."""
+"""How long each step is shown while the run plays by itself."""
 _KEYS: Final = "Enter: next, b: back, p: play, NUMBER: that step, e: end, q: leave >"
 _KEYS_AT_THE_END: Final = "That was the last step. Enter: go on, b: back, NUMBER: that step >"
 
 
 def print_steps(run: Run, console: Console | None = None) -> None:
-    """All steps, without asking. A table is printed again only when it has changed."""
+    """Prints all steps without prompting. A table is printed again only when it has changed."""
     console = console or reading_console()
     folded = folded_steps(run.steps)
-    shown: int | None = None
+    last_shown: int | None = None
     for index in range(len(run.steps)):
         if index in folded:
             _print_folded(console, run, index)
         else:
-            _print_step(console, run, index, shown, only_changed=True)
-            shown = index
+            _print_step(console, run, index, last_shown, only_changed=True)
+            last_shown = index
 
 
 def step_through(run: Run, dialogue: Dialogue | None = None) -> None:
-    """At a person's own pace; into a pipe, all at once. Raises `dialogue.Left`."""
+    """Lets the student step through the run, or prints all steps if the input is a pipe.
+
+    Raises StudentQuit.
+    """
     dialogue = dialogue or Dialogue()
     if not dialogue.paced:
         print_steps(run, dialogue.console)
@@ -43,11 +46,11 @@ def step_through(run: Run, dialogue: Dialogue | None = None) -> None:
     while index <= last:
         _print_step(dialogue.console, run, index, _stop_before(stops, index))
         playing = playing and index < last and not dialogue.interrupted_within(STEP_S)
-        wanted: int | None = None
+        target: int | None = None
         if not playing:
-            wanted, playing = _ask_where_to(dialogue, index, stops)
-        if wanted is not None:
-            index = wanted
+            target, playing = _ask_where_to(dialogue, index, stops)
+        if target is not None:
+            index = target
             continue
         index += 1
         while index in folded:
@@ -56,11 +59,14 @@ def step_through(run: Run, dialogue: Dialogue | None = None) -> None:
 
 
 def folded_steps(steps: Sequence[Step]) -> set[int]:
-    """The steps that get one line and no picture: routine ones, and those that would show nothing new."""
+    """Returns the indexes of the steps that get one line and no diagram.
+
+    These are the routine steps, and those that would show nothing new.
+    """
     folded = set()
     for index in range(1, len(steps) - 1):
         step, before = steps[index], steps[index - 1]
-        is_repeated = not step.messages or any(step.messages == each.messages for each in steps[:index])
+        is_repeated = not step.messages or any(step.messages == earlier.messages for earlier in steps[:index])
         looks_the_same = (step.members, step.cut) == (before.members, before.cut)
         if step.routine or (is_repeated and looks_the_same and is_same(step.state, before.state)):
             folded.add(index)
@@ -72,9 +78,12 @@ def _stop_before(stops: Sequence[int], index: int) -> int | None:
 
 
 def _ask_where_to(dialogue: Dialogue, index: int, stops: Sequence[int]) -> tuple[int | None, bool]:
-    """The step to show next, or None to go on, and whether to play on from there."""
+    """Asks the student where to go next.
+
+    Returns the index of the step to show (None for the next one), and whether to play on from there.
+    """
     last = stops[-1]
-    numbers = [str(each + 1) for each in range(last + 1)]
+    numbers = [str(step_index + 1) for step_index in range(last + 1)]
     while True:
         match dialogue.read(_KEYS_AT_THE_END if index == last else _KEYS):
             case "" | "n" | "next":
@@ -103,7 +112,7 @@ def _print_folded(console: Console, run: Run, index: int) -> None:
 def _print_step(
     console: Console, run: Run, index: int, before: int | None, *, only_changed: bool = False
 ) -> None:
-    """Marks what differs from the step `before`."""
+    """Prints a step with its diagram and state, and marks what differs from step number `before`."""
     step = run.steps[index]
     console.print(Text.assemble((_place(run, index), "dim"), (step.text, "bold")))
     console.print(picture(step.members, step.cut, step.messages))

@@ -1,4 +1,4 @@
-"""What `faultlab` says without arguments."""
+"""The text that `faultlab` prints when it is called without arguments."""
 
 import shutil
 import sys
@@ -11,7 +11,7 @@ from faultlab.course.ways_in import WAYS_IN
 
 
 def print_welcome(commands: Iterable[str]) -> None:
-    """The three ways in and the names of the commands, on standard error like any usage message."""
+    """Prints the three ways to start and the commands' names, on standard error like any usage message."""
     typer.echo(_fill("Faultlab breaks distributed systems on purpose, and proves what happened."), err=True)
     for way in WAYS_IN:
         # Only Linux has the embedded world.

@@ -20,9 +20,9 @@ def become_subreaper() -> None:
 
 
 class ProcessTree:
-    """Everything that this process starts from now on.
+    """All processes that this process starts from now on, and their descendants.
 
-    A subreaper sees all of it. Any other process sees an orphan only if `alive` was called while the
+    A subreaper sees all of them. Any other process sees an orphan only if `find_alive` was called while the
     orphan's parent still ran.
     """
 
@@ -32,7 +32,7 @@ class ProcessTree:
         self._known: list[psutil.Process] = []
 
     def alive(self) -> list[psutil.Process]:
-        """Parents come first, so that a script is signalled before it can go on to its next line."""
+        """Returns the running processes, parents first, so a script is signalled before its next line."""
         children = [child for child in psutil.Process().children() if child not in self._inherited]
         found: dict[psutil.Process, None] = {}
         for root in (*children, *self._known):
@@ -49,16 +49,19 @@ class ProcessTree:
                 process.terminate()
 
     def kill(self) -> None:
-        """Sends SIGKILL likewise. A process may fork meanwhile, so repeat this until none is alive."""
+        """Sends SIGKILL to each process that we may signal.
+
+        One may fork meanwhile, so repeat until none is alive.
+        """
         for process in self.alive():
             with suppress(psutil.Error):
                 process.kill()
 
     def has_children(self) -> bool:
-        """Whether a subreaper has any descendant left; reaps the children that have ended.
+        """Returns whether a subreaper has any descendant left, and reaps the children that have ended.
 
-        `alive` may miss a process whose parent dies while it looks. This cannot: a parent stays our child
-        until we reap it, and by then its orphans are our children.
+        `find_alive` may miss a process whose parent dies during the scan. This method cannot: a parent stays
+        our child until we reap it, and by then its orphans are our children.
         """
         children = [child for child in psutil.Process().children() if child not in self._inherited]
         for child in children:

@@ -15,7 +15,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.lock.supervisor import FORWARDED, Abort, JobResult, Renewed, Signalled, supervise
 
 UNAVAILABLE: Final = 69
-"""EX_UNAVAILABLE of sysexits.h: the backend cannot be used, or the command."""
+"""EX_UNAVAILABLE of sysexits.h: the backend or the command cannot be used."""
 LOST: Final = 75
 """EX_TEMPFAIL: the lock was lost while the command ran."""
 GRACE_S: Final = 2.0
@@ -34,22 +34,27 @@ def run_locked(
     at_most: str | None,
     conflict_code: int,
 ) -> int:
-    """The exit code. Raises CliError for what cannot be begun."""
+    """Runs the command while holding the lock `name`, and returns the exit code.
+
+    `lease`, `wait` and `at_most` are durations such as `10s`. Returns `conflict_code` if the lock was not
+    free in time. Raises CliError for an invalid option, or if the backend or the command cannot be used.
+    """
     lease_s = _seconds("--lease", lease)
     wait_s = None if wait is None else _seconds("--wait", wait)
     at_most_s = math.inf if at_most is None else _seconds("--at-most", at_most)
     environment = dict(os.environ)
-    os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"  # else it tells the terminal that a command is started
+    # Otherwise gRPC prints a message to the terminal when the command is started.
+    os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
     try:
-        with locker(backend, lease_s) as chosen:
-            hold = chosen.acquire(name, lease_s, wait_s)
-            if hold.token is not None:
-                environment["FAULTLAB_LOCK_TOKEN"] = str(hold.token)
+        with locker(backend, lease_s) as lock_client:
+            tenure = lock_client.acquire(name, lease_s, wait_s)
+            if tenure.token is not None:
+                environment["FAULTLAB_LOCK_TOKEN"] = str(tenure.token)
             try:
-                outcome = _run_job(chosen, hold, command, environment, lease_s, at_most_s)
+                outcome = _run_job(lock_client, tenure, command, environment, lease_s, at_most_s)
             finally:
-                with suppress(LockError):  # lost, or over by itself soon
-                    chosen.release(hold)
+                with suppress(LockError):  # The lock is lost, or expires soon.
+                    lock_client.release(tenure)
     except Busy as error:
         print(f"faultlab: {error}", file=sys.stderr)
         return conflict_code
@@ -76,7 +81,7 @@ def _run_job(
     # Threads and signal handlers share the writer without a mutex: a short message is one atomic write.
     reader, writer = Pipe(duplex=False)
     writer.send(Renewed(hold.valid_until))
-    renewing = KeptHold(
+    renewal = KeptHold(
         chosen,
         hold,
         lease_s,
@@ -85,7 +90,7 @@ def _run_job(
         at_most_s=at_most_s,
         on_extended=lambda renewed: writer.send(Renewed(renewed.valid_until)),
     )
-    with reader, writer, _forwarding_signals(writer.send), renewing:
+    with reader, writer, _forwarding_signals(writer.send), renewal:
         try:
             return supervise(command, environment, grace_s, reader)
         except OSError as error:
@@ -97,16 +102,16 @@ def _forwarding_signals(send: Callable[[Signalled], None]) -> Iterator[None]:
     def forward(number: int, _frame: object) -> None:
         send(Signalled(number, from_terminal=number in _OF_THE_TERMINAL and _in_foreground()))
 
-    before = {number: signal.signal(number, forward) for number in FORWARDED}
+    previous_handlers = {number: signal.signal(number, forward) for number in FORWARDED}
     try:
         yield
     finally:
-        for number, handler in before.items():
+        for number, handler in previous_handlers.items():
             signal.signal(number, handler)
 
 
 def _in_foreground() -> bool:
-    """Whether Ctrl-C at a terminal has reached the command already, with all of the process group."""
+    """Returns whether our process group is in the foreground, so that Ctrl-C reaches the command too."""
     for descriptor in range(3):
         with suppress(OSError, AttributeError):
             return os.tcgetpgrp(descriptor) == os.getpgrp()
@@ -114,7 +119,7 @@ def _in_foreground() -> bool:
 
 
 def _seconds(option: str, text: str) -> float:
-    # Late, since the module of durations brings pydantic along.
+    # Imported late, because this module imports pydantic.
     from faultlab_operator.resources.duration import Duration
 
     try:

@@ -38,7 +38,7 @@ class Renewed(NamedTuple):
 
 
 class Signalled(NamedTuple):
-    """`faultlab lock` received a signal. One from the terminal has reached the command already."""
+    """`faultlab lock` received a signal. A signal from the terminal has already reached the command."""
 
     number: int
     from_terminal: bool = False
@@ -113,8 +113,8 @@ class _Supervisor:
         self._forwarded: set[int] = set()
 
     def run(self, command: Sequence[str], environment: Mapping[str, str]) -> JobResult:
-        if early := self._receive(0.0):
-            return JobResult(128 + early[0].number)
+        if early_signals := self._receive(0.0):
+            return JobResult(128 + early_signals[0].number)
         if self._aborted:
             return JobResult(aborted=self._aborted)
         try:
@@ -133,8 +133,11 @@ class _Supervisor:
         return JobResult(code if code >= 0 else 128 - code, self._aborted)
 
     def _await_orphans(self, child: "subprocess.Popen[bytes]") -> None:
-        """A shell dies of a signal without passing it on. Its orphans get SIGTERM whatever the signal was,
-        because a shell's background processes ignore SIGINT and SIGQUIT."""
+        """Waits for the processes that outlive the command, and terminates them if the job was told to stop.
+
+        A shell dies of a signal without passing it on. Its orphans get SIGTERM whatever the signal was,
+        because a shell's background processes ignore SIGINT and SIGQUIT.
+        """
         # A SIGHUP that the command survived meant "reload", not "stop".
         if self._forwarded & {signal.SIGINT, signal.SIGTERM, -child.returncode}:
             self._tree.terminate()
@@ -150,6 +153,10 @@ class _Supervisor:
                 threading.Thread(target=_warn, args=(notice,), daemon=True).start()
 
     def _job_runs(self, child: "subprocess.Popen[bytes]") -> bool:
+        """Returns whether any process of the job is left.
+
+        Reaps ended children, and sets `child.returncode`.
+        """
         if not HAS_SUBREAPER:
             child.poll()
             return bool(self._tree.alive())
@@ -164,13 +171,17 @@ class _Supervisor:
     def _step(self) -> list[Signalled]:
         """Waits briefly and enforces the lease. Returns the signals that arrived meanwhile."""
         due_at = self._kill_at if self._aborted else self._abort_at
-        left_s = due_at - time.monotonic()
-        signals = self._receive(min(POLL_S, max(left_s, POLL_S / 10)))
+        remaining_s = due_at - time.monotonic()
+        signals = self._receive(min(POLL_S, max(remaining_s, POLL_S / 10)))
         if time.monotonic() >= self._kill_at:
             self._tree.kill()
         return signals
 
     def _receive(self, wait_s: float) -> list[Signalled]:
+        """Handles the pending messages, waiting up to `wait_s` for the first.
+
+        Returns the signals among them.
+        """
         signals = []
         if self._messages.closed:
             time.sleep(wait_s)

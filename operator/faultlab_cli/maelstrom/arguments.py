@@ -24,11 +24,11 @@ class Job(NamedTuple):
     """What to test, for each seed."""
 
     name: str
-    """For folders: `challenge-3c`, or the workload."""
+    """The name used for result folders: the workload, or a challenge such as `challenge-3c`."""
     title: str
     runs: Sequence[Options]
     command: Sequence[str]
-    """Starts a node."""
+    """The resolved command that starts a node."""
     typed: Sequence[str]
     """The program and its arguments, as the user gave them."""
     words: Sequence[str]
@@ -40,7 +40,10 @@ class Job(NamedTuple):
         return mask_text(os.fsencode(shlex.join(self.typed)).decode(errors="replace"))
 
     def command_line(self, seed: int) -> str:
-        """Returns the command that runs it again with one seed. Secrets among the arguments are masked."""
+        """Returns the command that runs the job again with one seed.
+
+        Secrets among the arguments are masked.
+        """
         program, *arguments = self.typed
         rest = ["--", *arguments] if arguments else []
         words = ["faultlab", "test", *self.words, "--seed", str(seed), "--bin", program, *rest]
@@ -50,7 +53,10 @@ class Job(NamedTuple):
 def job(
     program: str | None, arguments: Sequence[str], challenge: str | None, given: Mapping[str, Any]
 ) -> Job:
-    """`given` has the options by their names in `Options`; None if left out. Raises OptionError."""
+    """Builds the job from the command's arguments. Raises OptionError.
+
+    `given_options` has the options by their names in `Options`, with None for those that were left out.
+    """
     given = {name: value for name, value in given.items() if value is not None}
     for word in arguments:
         if word.startswith(_DASHES):
@@ -60,7 +66,9 @@ def job(
                 f"passed to the node: type {'-' if len(option) == 1 else '--'}{option}"
             )
     changes = _read(given)
-    words = [word for name, value in given.items() for word in (_flag(name), _text(value))]
+    words: list[str] = []
+    for option_name, value in given.items():
+        words += [_flag(option_name), _text(value)]
     if challenge is None:
         options = replace(Options(), **changes)
         name, title, runs = options.workload, f"Workload {options.workload}", [options]
@@ -81,11 +89,11 @@ def job(
 
 
 def settings(options: Options) -> dict[str, Any]:
-    """The options of a run by their names on the command line, for verdict.json."""
-    found = {
-        _flag(each.name): getattr(options, each.name) for each in fields(options) if each.name != "bounds"
+    """Returns the options of a run by their names on the command line, for verdict.json."""
+    by_flag = {
+        _flag(field.name): getattr(options, field.name) for field in fields(options) if field.name != "bounds"
     }
-    return found | {"bounds": options.bounds and options.bounds._asdict()}
+    return by_flag | {"bounds": options.bounds and options.bounds._asdict()}
 
 
 def _read(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -93,7 +101,7 @@ def _read(given: Mapping[str, Any]) -> dict[str, Any]:
     if "node_count" in given and "nodes" in given:
         del changes["nodes"]  # As in Maelstrom, the count overrides the names.
     for name in changes.keys() & {"nodes", "nemesis", "consistency_models"}:
-        changes[name] = tuple(part.strip() for part in given[name].split(","))
+        changes[name] = tuple(word.strip() for word in given[name].split(","))
     if "nodes" in changes:
         changes["nodes"] = node_names(changes["nodes"])
     if "node_count" in changes:
@@ -101,8 +109,8 @@ def _read(given: Mapping[str, Any]) -> dict[str, Any]:
     if "availability" in changes:
         changes["availability"] = share(changes["availability"])
     if (workload := changes.get("workload", "lin-kv")) not in WORKLOADS:
-        close = difflib.get_close_matches(workload, WORKLOADS, n=1)
-        advice = f"did you mean {close[0]}?" if close else f"there are {', '.join(WORKLOADS)}"
+        similar = difflib.get_close_matches(workload, WORKLOADS, n=1)
+        advice = f"did you mean {similar[0]}?" if similar else f"there are {', '.join(WORKLOADS)}"
         raise OptionError(f"there is no workload {workload!r}; {advice}")
     try:
         for level in changes.get("consistency_models", ()):
@@ -121,10 +129,14 @@ def _challenge_runs(name: str, given: Mapping[str, Any], changes: dict[str, Any]
             f"challenge {name} sets {_flag(fixed[0])} itself: leave that out, or use "
             f"-w {runs[0].workload} in place of --challenge"
         )
-    harder = changes.pop("nemesis", ())
-    own = [replace(options, **changes) for options in runs]
+    extra_faults = changes.pop("nemesis", ())
+    challenge_runs = [replace(options, **changes) for options in runs]
     # Further faults get a run of their own, so that they cannot make the challenge itself easier.
-    return [*own, replace(own[-1], nemesis=harder)] if harder and harder != own[-1].nemesis else own
+    return (
+        [*challenge_runs, replace(challenge_runs[-1], nemesis=extra_faults)]
+        if extra_faults and extra_faults != challenge_runs[-1].nemesis
+        else challenge_runs
+    )
 
 
 def _flag(name: str) -> str:

@@ -38,11 +38,11 @@ from faultlab_cli.terminal.escaping import escape_controls, single_line
 
 MESSAGES_SHOWN: Final = 12
 NODES_SHOWN: Final = 5
-"""Of those that lack values."""
+"""How many of the nodes that lack values are listed."""
 
 
 class Echo(NamedTuple):
-    """What is shown on standard error as it happens."""
+    """Which events are printed on standard error as they happen."""
 
     logs: bool = False
     sent: bool = False
@@ -64,7 +64,7 @@ class Campaign:
         self._console = PipedConsole(stderr=output is not Output.table, highlight=False)
 
     def run(self, first_seed: int | None, seeds: int, *, shrink: bool) -> int:
-        """Stops at the first run that does not pass. Returns the exit code."""
+        """Runs the job for `seeds` consecutive seeds, until a run does not pass. Returns the exit code."""
         first_seed = secrets.randbelow(1_000_000) if first_seed is None else first_seed
         runs = list(product(range(first_seed, first_seed + seeds), self._job.runs))
         documents = []
@@ -94,7 +94,7 @@ class Campaign:
     def _execute(self, options: Options, faults: Sequence[Fault] | None, folder: Path) -> Result:
         started = datetime.now(UTC)
         with Processes(self._job.command, options.nodes) as host:
-            run = Run(host, options, lambda words: self._console.print(f"  {words} ...", style="dim"))
+            run = Run(host, options, lambda stage: self._console.print(f"  {stage} ...", style="dim"))
             if self._echo.logs:
                 host.on_log = _show_log
             if self._echo.sent:
@@ -112,7 +112,10 @@ class Campaign:
         return result
 
     def _add_to_past_tests(self, folder: Path) -> Path | None:
-        """Returns the page that lists them. With --out, nothing is written outside that folder."""
+        """Updates the `latest` link and the page of past tests, and returns that page.
+
+        Returns None with --out, because nothing is then written outside that folder.
+        """
         if not self._is_in_results:
             return None
         mark_latest(RESULTS, folder)
@@ -163,10 +166,11 @@ class Campaign:
 
 
 def _new_folder(name: str) -> Path:
-    """Never that of another run, even one begun in the same second."""
+    """Creates a results folder that no other run has, not even one begun in the same second."""
     first = default_folder(name, datetime.now(UTC))
     check_folder(first)
-    for folder in (first.with_name(f"{first.name}-{number}") if number else first for number in range(1000)):
+    for number in range(1000):
+        folder = first.with_name(f"{first.name}-{number}") if number else first
         try:
             folder.mkdir(parents=True)
         except FileExistsError:
@@ -184,7 +188,7 @@ def _named(faults: Sequence[Fault]) -> str:
 
 
 def _cut(text: str, style: str = "") -> Text:
-    """A line that ends at the terminal's edge is easier to follow than a table that wraps."""
+    """Returns a line that is cut off at the terminal's edge, which is easier to follow than a wrapped one."""
     return Text(single_line(text), style, no_wrap=True, overflow="ellipsis")
 
 
@@ -202,7 +206,7 @@ def _message_lines(table: TableRecord) -> list[Text]:
 
 
 def _lost_lines(table: TableRecord) -> list[Text]:
-    lines = [_cut(f"  {node} lacks {count}: {which}") for node, count, which in table.rows[:NODES_SHOWN]]
+    lines = [_cut(f"  {node} lacks {count}: {values}") for node, count, values in table.rows[:NODES_SHOWN]]
     return [Text(table.title, style="italic"), *lines, *_rest(table, NODES_SHOWN)]
 
 

@@ -1,4 +1,4 @@
-"""A node's test as the lab's usual verdict.json."""
+"""Builds the lab's usual verdict.json for the test of a node."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -40,7 +40,7 @@ def document(
         leader_before=None,
         leader_after=None,
         terms=(),
-        faults=tuple(_fault(each, started) for each in record.injections),
+        faults=tuple(_fault(injection, started) for injection in record.injections),
         checks=tuple(_check(finding, record) for finding in judgement.findings),
         started_at=_wall(started, 0),
         ended_at=_wall(started, record.end_ns),
@@ -53,18 +53,22 @@ def document(
 
 
 def _sentence(clause: str, nodes: Sequence[str]) -> str:
-    """Nodes' names keep their small letter."""
+    """Capitalizes a clause and adds a full stop. A node's name at the start stays in lower case."""
     first = clause.split(maxsplit=1)[0].removesuffix("'s")
     return (clause[0].upper() + clause[1:] if first.isalpha() and first not in nodes else clause) + "."
 
 
 def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Lesson:
     decisive = judgement.decisive
-    remarks = [*record.remarks, *(remark for each in judgement.findings for remark in each.remarks)]
+    remarks = list(record.remarks)
+    for finding in judgement.findings:
+        remarks.extend(finding.remarks)
     causes = []
     if decisive is None:
-        hit = sorted({each.kind for each in record.injections if each.hits or each.node})
-        happened = f"Every check held, through {listed(hit)}." if hit else "Every check held."
+        fault_kinds = sorted(
+            {injection.kind for injection in record.injections if injection.hits or injection.node}
+        )
+        happened = f"Every check held, through {listed(fault_kinds)}." if fault_kinds else "Every check held."
     else:
         happened = _sentence(decisive.message, record.options.nodes)
         causes = [decisive.advice] if decisive.advice else []
@@ -85,17 +89,17 @@ def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Les
 
 def _story(record: Record) -> Sequence[str]:
     options = record.options
-    told = [
+    sentences = [
         f"{counted(len(options.nodes), 'node')} got {counted(len(record.operations), 'operation')} of "
         f"{options.workload} from {counted(options.clients, 'client')}, with seed {options.seed}."
     ]
     for fault in record.injections[-_MOST_FAULTS_TOLD:]:
         hits = "" if fault.node else f"; that hit {counted(fault.hits, 'message')}"
         end_ns = min(fault.end_ns, record.end_ns)
-        told.append(f"From {seconds(fault.start_ns)} to {seconds(end_ns)}, {fault.does}{hits}.")
+        sentences.append(f"From {seconds(fault.start_ns)} to {seconds(end_ns)}, {fault.does}{hits}.")
     if (full_ns := record.journal.full_at_ns) is not None:
-        told.append(f"The journal was full at {seconds(full_ns)}: it has no later message.")
-    return told
+        sentences.append(f"The journal was full at {seconds(full_ns)}: it has no later message.")
+    return sentences
 
 
 def _check(finding: Finding, record: Record) -> CheckRecord:
@@ -127,5 +131,6 @@ def _fault(injection: Injection, started: datetime) -> FaultRecord:
 
 
 def _wall(started: datetime, at_ns: int) -> str:
-    moment = started.astimezone(UTC) + timedelta(microseconds=at_ns // 1000)
-    return moment.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    """Formats the time `at_ns` after the start of the run as an RFC 3339 timestamp in UTC."""
+    timestamp = started.astimezone(UTC) + timedelta(microseconds=at_ns // 1000)
+    return timestamp.strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -24,7 +24,7 @@ LOGS_FOLDER: Final = "logs"
 
 
 class Result(NamedTuple):
-    """One judged run."""
+    """A run with its judgement, and everything that is reported about it."""
 
     record: Record
     judgement: Judgement
@@ -32,7 +32,7 @@ class Result(NamedTuple):
     verdict: VerdictDocument
     tables: Tables
     command: str
-    """Runs it again."""
+    """The command line that repeats the run."""
 
     @property
     def drawing(self) -> list[str]:
@@ -41,7 +41,7 @@ class Result(NamedTuple):
     @property
     def log_excerpts(self) -> list[tuple[str, list[str]]]:
         """Each node's name with lines of its log."""
-        return [(each.node, list(map(_log_line, each.lines))) for each in self.scene.logs]
+        return [(log.node, list(map(_log_line, log.lines))) for log in self.scene.logs]
 
 
 def _log_line(line: LogLine) -> str:
@@ -67,7 +67,9 @@ def write_files(result: Result, folder: Path) -> None:
         totals=result.tables.totals,
         questions={finding.check.name: finding.check.question for finding in result.judgement.findings},
         operations=record.operations,
-        bands=[Band(each.start_ns / SECOND, each.end_ns / SECOND, each.does) for each in record.injections],
+        bands=[
+            Band(fault.start_ns / SECOND, fault.end_ns / SECOND, fault.does) for fault in record.injections
+        ],
         drawing=result.drawing,
         logs=result.log_excerpts,
         command=result.command,
@@ -76,14 +78,14 @@ def write_files(result: Result, folder: Path) -> None:
 
 
 def _diagram(result: Result) -> str:
-    lesson, explains = result.verdict.lesson, result.verdict.verdict == "Fail" and result.scene.messages
-    assert lesson
-    scene = result.scene if explains else overview(result.record)
+    summary, shows_failure = result.verdict.lesson, result.verdict.verdict == "Fail" and result.scene.messages
+    assert summary
+    scene = result.scene if shows_failure else overview(result.record)
     facts = {
-        "drawn": "only the messages that show it" if explains else "the first messages of the load",
+        "drawn": "only the messages that show it" if shows_failure else "the first messages of the load",
         "command": result.command,
     }
-    headline = Headline(lesson.title, "ok" if result.verdict.verdict == "Pass" else lesson.happened, facts)
+    headline = Headline(summary.title, "ok" if result.verdict.verdict == "Pass" else summary.happened, facts)
     return drawn(result.record, scene, headline)
 
 

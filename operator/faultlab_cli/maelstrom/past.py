@@ -32,7 +32,7 @@ class _Settings(msgspec.Struct):
 
 
 class _Stored(msgspec.Struct, rename="camel"):
-    """The part of a verdict.json that a list needs. The rest can be large, and is skipped."""
+    """The fields of a verdict.json that the list needs. The rest can be large, and is skipped."""
 
     verdict: Verdict
     scenario: str
@@ -54,12 +54,13 @@ class PastTest(msgspec.Struct, rename="camel"):
     nodes: list[str]
     nemesis: list[str]
     happened: str
+    """What happened in the run, from the verdict's summary."""
     program: str
-    """With its arguments. Empty if the run did not store it."""
+    """The node's program with its arguments. Empty if the run did not store it."""
 
     @property
     def short_program(self) -> str:
-        """Keeps the end of a long one, where the file's name is."""
+        """The program, shortened for a table. A long one keeps its end, where the file's name is."""
         if len(self.program) <= _LONGEST_PROGRAM:
             return self.program or "-"
         return "..." + self.program[3 - _LONGEST_PROGRAM :]
@@ -70,21 +71,21 @@ class PastTest(msgspec.Struct, rename="camel"):
 
 
 def past_tests(home: Path) -> list[PastTest]:
-    """Returns the runs of `faultlab test` in `home`, oldest first. Leaves out tries with fewer faults."""
-    found = []
+    """Returns the runs of `faultlab test` in the folder, oldest first, except retries with fewer faults."""
+    tests = []
     for pattern in ("", "run-*/", "*/", "*/run-*/"):
         for file in home.glob(pattern + VERDICT_FILE):
             folders = file.relative_to(home).parts[:-1]
             if folders[:1] == (LATEST,) and (home / LATEST).is_symlink():
                 continue
             if not file.parent.name.startswith("fewer-faults-") and (test := _read(file)):
-                found.append(test)
-    by_folder = {test.folder: test for test in found}
+                tests.append(test)
+    by_folder = {test.folder: test for test in tests}
     return sorted(by_folder.values(), key=lambda test: test.started_at.timestamp())
 
 
 def _read(file: Path) -> PastTest | None:
-    """Returns None for the run of a scenario, and for a file that cannot be read."""
+    """Reads a verdict.json. Returns None for the run of a scenario, and for a file that cannot be read."""
     try:
         stored = msgspec.json.decode(file.read_bytes(), type=_Stored)
         stored.started_at.astimezone()  # Not every year has a local time.
@@ -107,16 +108,16 @@ def _read(file: Path) -> PastTest | None:
 
 def mark_latest(home: Path, folder: Path) -> None:
     """Points `latest` at the run's folder. Leaves a file or folder of that name alone."""
-    link, draft = home / LATEST, home / f".{LATEST}-{os.getpid()}"
+    link, temporary_link = home / LATEST, home / f".{LATEST}-{os.getpid()}"
     if link.exists() and not link.is_symlink():
         return
     # Some file systems have no links, which must not cost the user a verdict.
     with contextlib.suppress(OSError):
-        draft.symlink_to(folder.relative_to(home), target_is_directory=True)
+        temporary_link.symlink_to(folder.relative_to(home), target_is_directory=True)
         try:
-            draft.replace(link)
+            temporary_link.replace(link)
         finally:
-            draft.unlink(missing_ok=True)
+            temporary_link.unlink(missing_ok=True)
 
 
 def write_list(home: Path) -> Path | None:

@@ -16,14 +16,14 @@ NEXT_STEPS: Final = {
 
 
 def write_starter(language: str, folder: Path) -> None:
-    """Overwrites nothing."""
+    """Writes a starter node into the folder, and prints the next steps. Raises CliError if a file exists."""
     # The suffix keeps linters and Go's tools from taking the package's copies for source.
     sources = {
         source.name.removesuffix(".txt"): source.read_bytes()
         for source in files("faultlab.maelstrom").joinpath("starters", language).iterdir()
     }
-    if taken := [name for name in sorted(sources) if os.path.lexists(folder / name)]:
-        raise CliError(f"{taken[0]} exists already, and nothing was written: run this in an empty folder")
+    if existing := [name for name in sorted(sources) if os.path.lexists(folder / name)]:
+        raise CliError(f"{existing[0]} exists already, and nothing was written: run this in an empty folder")
     for name, text in sources.items():
         (folder / name).write_bytes(text)
         if text.startswith(b"#!"):

@@ -11,7 +11,7 @@ from faultlab.maelstrom.router.journal import Message
 from faultlab.maelstrom.words import excerpt, seconds
 
 LONGEST_CELL: Final = 5_000
-"""Characters of one node's lost values. The check's evidence in verdict.json has all of them."""
+"""The limit, in characters, for one node's lost values. The evidence in verdict.json has all of them."""
 
 
 class Tables(NamedTuple):
@@ -21,6 +21,7 @@ class Tables(NamedTuple):
 
     @property
     def proof(self) -> list[TableRecord]:
+        """The tables that show a failure."""
         return [table for table in (self.messages, self.lost) if table]
 
 
@@ -66,7 +67,7 @@ def _ranges(ordered: Sequence[int]) -> Iterator[str]:
 
 
 def _totals(record: Record) -> TableRecord:
-    """The three groups of Maelstrom's `:net`."""
+    """Counts the messages in the three groups of Maelstrom's `:net`."""
     traffic = record.traffic
     groups = [
         ("with clients", traffic.clients_sent, traffic.clients_received),

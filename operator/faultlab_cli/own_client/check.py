@@ -26,11 +26,14 @@ _OF_FAULTS: Final = (
     "description",
 )
 _ABOUT_THE_CLIENT: Final = ("acknowledgedWritesKept", "noUnexpectedValues")
-"""A sound store can fail the other checks without any fault, as a weak isolation level does."""
+"""The checks that test the client itself.
+
+A sound store can fail the other checks without any fault, as a weak isolation level does.
+"""
 
 
 def without_faults(scenario: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns a short scenario with the same systems and load. Raises CliError."""
+    """Returns a short scenario with the same systems and load, but without faults. Raises CliError."""
     short = copy.deepcopy(dict(scenario))
     spec = short.get("spec") or {}
     load = spec.get("load")
@@ -40,10 +43,10 @@ def without_faults(scenario: Mapping[str, Any]) -> dict[str, Any]:
         spec.pop(field, None)
     for field in ("shape", "stop"):
         load.pop(field, None)
-    # A light load, or a slow machine would be held against the client.
+    # Keep the load light, or the client would be blamed for a slow machine.
     load["arrival"] = {"mode": "constantRate", "operationsPerSecond": 50}
-    own = [name for name in CLIENT_WORKLOADS[load["workload"]].checks if name in _ABOUT_THE_CLIENT]
-    spec["expect"] = [{"check": name} for name in own or _ABOUT_THE_CLIENT[:1]]
+    checks = [name for name in CLIENT_WORKLOADS[load["workload"]].checks if name in _ABOUT_THE_CLIENT]
+    spec["expect"] = [{"check": name} for name in checks or _ABOUT_THE_CLIENT[:1]]
     spec |= {"title": "Does the client work without faults?", "warmUp": {"duration": "2s"}, "settle": "1s"}
     short["metadata"]["name"] = f"{short['metadata']['name'][:_LONGEST_NAME].rstrip('-.')}-check"
     return short
@@ -58,7 +61,7 @@ def has_its_client(scenario: Mapping[str, Any]) -> bool:
 
 
 def workload_of(file: Path) -> str:
-    """Guesses by the names of the file's functions. Raises CliError."""
+    """Guesses a client's workload from the names of the functions in its file. Raises CliError."""
     try:
         nodes = list(ast.walk(ast.parse(file.read_bytes())))
     except SyntaxError as error:
@@ -68,8 +71,8 @@ def workload_of(file: Path) -> str:
         raise CliError(f"{file} is not a Python file: {error}") from error
     defined = {node.name for node in nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)}
     shares = {
-        name: len(defined & each.methods.keys()) / len(each.methods)
-        for name, each in CLIENT_WORKLOADS.items()
+        name: len(defined & workload.methods.keys()) / len(workload.methods)
+        for name, workload in CLIENT_WORKLOADS.items()
     }
     best = [name for name, share in shares.items() if share == max(shares.values())]
     if len(best) > 1:
@@ -104,8 +107,10 @@ def try_here(
     from faultlab.load.service.masking import SECRETS
 
     SECRETS.learn_options((), {})  # The shell's variables may have a login.
-    whole = file.absolute()
-    process = ClientProcess(ClientCode(whole, whole.parent, workload), members, lambda _: None)
+    absolute_path = file.absolute()
+    process = ClientProcess(
+        ClientCode(absolute_path, absolute_path.parent, workload), members, lambda _: None
+    )
     try:
         with _telling_the_log(tell):
             try:
@@ -130,7 +135,7 @@ def try_here(
 
 @contextmanager
 def _telling_the_log(tell: Callable[[str], object]) -> Iterator[None]:
-    """The log has the trial's steps, and all that the client prints."""
+    """Passes the lab's log to `notify`. The log has the trial's steps, and all that the client prints."""
 
     class Handler(logging.Handler):
         def emit(self, record: logging.LogRecord) -> None:

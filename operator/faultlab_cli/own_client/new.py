@@ -18,13 +18,13 @@ def _text(name: str) -> str:
 
 
 def starter_files(workload: str) -> dict[str, str]:
-    """Returns their texts by name."""
-    chosen = CLIENT_WORKLOADS[workload]
+    """Returns the texts of the starter client and its Scenario, by file name."""
+    definition = CLIENT_WORKLOADS[workload]
     values = {
         "workload": workload,
-        "mix": "{" + ", ".join(f"{f}: {weight}" for f, weight in chosen.weights.items()) + "}",
+        "mix": "{" + ", ".join(f"{method}: {weight}" for method, weight in definition.weights.items()) + "}",
         "keys": "" if workload in ("set", "queue") else "    keys: {count: 5}\n",
-        "expect": "\n".join(f"    - {{check: {check}}}" for check in chosen.checks),
+        "expect": "\n".join(f"    - {{check: {check}}}" for check in definition.checks),
     }
     head = Template(_text("head.py")).substitute(values)
     return {
@@ -34,10 +34,10 @@ def starter_files(workload: str) -> dict[str, str]:
 
 
 def write_starter(workload: str, folder: Path) -> list[Path]:
-    """Overwrites nothing. Raises CliError."""
+    """Writes the starter files into the folder, and returns their paths. Raises CliError if one exists."""
     texts = {folder / name: text for name, text in starter_files(workload).items()}
-    if taken := [path for path in texts if os.path.lexists(path)]:
-        raise CliError(f"{taken[0]} exists already, and nothing was written: name another folder")
+    if existing := [path for path in texts if os.path.lexists(path)]:
+        raise CliError(f"{existing[0]} exists already, and nothing was written: name another folder")
     folder.mkdir(parents=True, exist_ok=True)
     for path, text in texts.items():
         path.write_text(text, encoding="utf-8")

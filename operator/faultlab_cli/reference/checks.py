@@ -1,7 +1,8 @@
-"""What users need to know of each check, from its declaration and the library. Imports the whole judge."""
+"""Documents each check for users, from its declaration and the scenario library. Imports the whole judge."""
 
 from dataclasses import dataclass
 from functools import cache
+from itertools import chain
 from typing import Any, Final
 
 from faultlab.checker.isolation.levels import Order, Rule
@@ -43,7 +44,7 @@ _USUAL: Final = {
     RESTARTS: {"atMost": "0"},
     AMPLIFICATION.name: {"atMost": "1.5"},
 }
-"""Bounds that a healthy service keeps. The library's are mostly there to show a weakness."""
+"""Bounds that a healthy service keeps. Those in the library's scenarios mostly exist to show a weakness."""
 
 _COMPARISONS: Final = {
     "atMost": ("is at most `atMost`", "it exceeds `atMost`"),
@@ -78,7 +79,7 @@ _ALL_INVARIANTS: Final = Check(
 
 @dataclass(frozen=True)
 class Explained:
-    """One check."""
+    """The reference documentation of one check."""
 
     check: Check[Any]
     group: str
@@ -87,17 +88,17 @@ class Explained:
     needs: tuple[str, ...]
     """The fields that an entry of `expect` must have besides `check`. `a or b` means at least one."""
     takes: tuple[str, ...]
-    """The fields that it may have."""
+    """The further fields that an entry of `expect` may have."""
     example: dict[str, str]
     """An entry of `expect`."""
     scenarios: tuple[str, ...]
-    """Those of the library that expect the check to hold."""
+    """The library's scenarios that expect the check to pass."""
     anomaly_scenarios: tuple[str, ...]
-    """Those that expect its anomaly."""
+    """The library's scenarios that expect the check's anomaly."""
 
     @property
     def applies_to(self) -> str:
-        """For a general check, the systems that it can judge."""
+        """The systems that the check can judge, if it is a general check."""
         if self.check.name == ALWAYS_CHECKED:
             return "any"
         if self.check.name == READY_ENDPOINTS:
@@ -109,19 +110,19 @@ class Explained:
         return "stores, not services"
 
     def outcomes(self) -> tuple[str, str]:
-        """When the check passes and when it fails, more exactly than the short clauses of a verdict."""
+        """Returns when the check passes and when it fails, more exactly than a verdict's short clauses."""
         check = self.check
         if check.measures and self.needs:
-            holds, fails = _COMPARISONS[self.needs[-1]]
+            passes, fails = _COMPARISONS[self.needs[-1]]
             comma = "," if "," in check.measures else ""  # It closes an insertion, such as the unit.
-            return f"{check.measures}{comma} {holds}", fails
+            return f"{check.measures}{comma} {passes}", fails
         if level := CHECKED_LEVELS.get(check.name):
             anomalies = _FORBIDDEN_CYCLES[level.rule] + _FURTHER_EDGES[level.order]
             return "the history has no anomaly that this level forbids", f"the history has {anomalies}"
         return check.held, check.violated
 
     def facts(self) -> list[tuple[str, str]]:
-        """Labelled lines, with names in backticks."""
+        """Returns the facts about the check as pairs of a label and a text, with names in backticks."""
         check = self.check
         passes, fails = self.outcomes()
         lines = [
@@ -141,33 +142,41 @@ class Explained:
 
 @cache
 def library() -> dict[str, list[dict[str, Any]]]:
-    """The Scenarios in each file of the library, by the file's name."""
-    return {
-        name: [each for each in documents(SCENARIOS.text(name)) if each and each["kind"] == SCENARIO]
-        for name in SCENARIOS.names()
-    }
+    """Returns the Scenarios in each file of the library, by the file's name."""
+    scenarios: dict[str, list[dict[str, Any]]] = {}
+    for name in SCENARIOS.names():
+        manifests = documents(SCENARIOS.text(name))
+        scenarios[name] = [manifest for manifest in manifests if manifest and manifest["kind"] == SCENARIO]
+    return scenarios
 
 
 @cache
 def explained() -> dict[str, Explained]:
-    """Every value of `check`, group by group."""
+    """Returns the documentation of every check by its name, ordered by group."""
     declared: list[Check[Any]] = [*CHECKS.values(), _ALL_INVARIANTS, *INVARIANTS.values(), *NUMBERS.values()]
-    found = sorted(map(_explain, declared), key=lambda each: (GROUPS.index(each.group), each.systems))
-    return {each.check.name: each for each in found}
+    references = sorted(
+        map(_explain, declared), key=lambda reference: (GROUPS.index(reference.group), reference.systems)
+    )
+    return {reference.check.name: reference for reference in references}
 
 
 def by_name(name: str) -> Explained:
-    """The check of this name, or the one that finds this anomaly."""
-    return next(each for each in explained().values() if name in (each.check.name, each.check.anomaly))
+    """Returns the documentation of the check with this name, or of the check that finds this anomaly."""
+    return next(
+        reference
+        for reference in explained().values()
+        if name in (reference.check.name, reference.check.anomaly)
+    )
 
 
 def _explain(check: Check[Any]) -> Explained:
     name = check.name
-    systems = [
-        kind for kind, system in SYSTEMS.items() if any(each.name == name for each in system.checks.declared)
-    ]
+    systems: list[str] = []
+    for kind, system in SYSTEMS.items():
+        if any(declared.name == name for declared in system.checks.declared):
+            systems.append(kind)
     needs, takes = _fields(name)
-    using = _entries("check", name)
+    entries_by_scenario = _entries("check", name)
     is_own = name in own_checks() or name in INVARIANTS or name in NUMBERS
     group = OF_SYSTEMS if is_own or name in FIGURES.keys() - STEADY.keys() else OF_STORES
     return Explained(
@@ -176,24 +185,29 @@ def _explain(check: Check[Any]) -> Explained:
         systems=tuple(sorted(systems)),
         needs=needs,
         takes=takes,
-        example=_example(name, needs, using),
-        scenarios=tuple(using),
+        example=_example(name, needs, entries_by_scenario),
+        scenarios=tuple(entries_by_scenario),
         anomaly_scenarios=tuple(_entries("anomaly", check.anomaly)) if check.anomaly else (),
     )
 
 
 def _example(name: str, needs: tuple[str, ...], using: dict[str, list[dict[str, str]]]) -> dict[str, str]:
-    """The usual bound, else the library's shortest entry, else one with a bound of the right type."""
+    """Returns an example entry of `expect`: a typical bound, else the library's shortest entry, else a
+    made-up one.
+    """
     if name in _USUAL:
         return {"check": name, **_USUAL[name]}
-    made_up = {"check": name, **({"during": "settle"} if "during" in needs else {})}
+    fallback = {"check": name, **({"during": "settle"} if "during" in needs else {})}
     if needs:
-        made_up["atMost"] = "2s" if name in MEASURES else "1"
-    return min((entry for entries in using.values() for entry in entries), key=len, default=made_up)
+        fallback["atMost"] = "2s" if name in MEASURES else "1"
+    return min(chain.from_iterable(using.values()), key=len, default=fallback)
 
 
 def _fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """The required and the optional fields. A test holds them to the rules of `Expectation`."""
+    """Returns the required and the optional fields of a check.
+
+    A test compares them with `Expectation`'s rules.
+    """
     endpoint = ("endpoint",) if name in STEADY else ()
     if name in MEASURES or name in NUMBERS or name == RECOVERED:
         return ("atMost",), endpoint
@@ -209,14 +223,14 @@ def _fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
 
 def _entries(field: str, value: str) -> dict[str, list[dict[str, str]]]:
-    """The library's entries of `expect` with this value, by scenario."""
-    found: dict[str, list[dict[str, str]]] = {}
+    """Returns the library's entries of `expect` whose `field` has this value, by scenario."""
+    by_scenario: dict[str, list[dict[str, str]]] = {}
     for name, scenarios in library().items():
         for scenario in scenarios:
             for entry in scenario["spec"].get("expect", ()):
                 if entry.get(field) == value:
-                    found.setdefault(name, []).append(entry)
-    return found
+                    by_scenario.setdefault(name, []).append(entry)
+    return by_scenario
 
 
 def _code(names: tuple[str, ...]) -> str:

@@ -31,12 +31,12 @@ _COMMON: Final = {
     "metadata": "Its `name`, and optionally `namespace`, `labels` and `annotations`, as for any Kubernetes "
     "object.",
 }
-"""An API server allows no description of these in a CRD."""
+"""Descriptions of the fields that every kind has. An API server does not allow a CRD to describe them."""
 
 
 @dataclass(frozen=True)
 class Field:
-    """A node of a kind's schema. Lists and maps are no steps of `path`, as in `kubectl explain`."""
+    """A node of a kind's schema. As in `kubectl explain`, list items and map values add no step to `path`."""
 
     kind: "Kind"
     path: tuple[str, ...]
@@ -53,7 +53,7 @@ class Field:
 
     @property
     def layers(self) -> list[Schema]:
-        """Its own schema, then that of its items or values, and so on."""
+        """The field's own schema, then the schema of its items or values, and so on."""
         layers = [self.schema]
         while isinstance(inner := layers[-1].get("items", layers[-1].get("additionalProperties")), dict):
             layers.append(inner)
@@ -61,10 +61,10 @@ class Field:
 
     @property
     def children(self) -> dict[str, "Field"]:
-        item = self.layers[-1]
+        innermost = self.layers[-1]
         return {
-            name: Field(self.kind, (*self.path, name), schema, name in item.get("required", ()))
-            for name, schema in item.get("properties", {}).items()
+            name: Field(self.kind, (*self.path, name), schema, name in innermost.get("required", ()))
+            for name, schema in innermost.get("properties", {}).items()
         }
 
     def walk(self) -> Iterator["Field"]:
@@ -75,60 +75,66 @@ class Field:
 
     @property
     def description(self) -> str:
-        """On one line. For a list without a description, that of its items."""
+        """The description on one line. A list without a description has that of its items."""
         text = next((layer["description"] for layer in self.layers if layer.get("description")), "")
         return " ".join(text.split())
 
     @property
     def type(self) -> str:
-        """Such as `duration`, or `list of objects`."""
+        """The type in words, such as `duration` or `list of objects`."""
         first, *inner = map(type_name, self.layers)
         return " of ".join([first, *(f"{name}s" for name in inner)])
 
     @property
     def default(self) -> str:
-        """As YAML. Empty if there is none, or if it only repeats the defaults of its own fields."""
+        """The default as YAML.
+
+        Empty if there is none, or if it only repeats the defaults of the field's children.
+        """
         value = self.schema.get("default")
-        of_children = {
+        child_defaults = {
             name: child.schema["default"]
             for name, child in self.children.items()
             if "default" in child.schema
         }
-        return "" if value in (None, "", [], {}, of_children) else flow(value)
+        return "" if value in (None, "", [], {}, child_defaults) else flow(value)
 
     @property
     def values(self) -> list[str]:
-        """The only values that it, or each of its items, may have; empty if it is not so restricted."""
+        """The allowed values of the field or of its items; empty if they are not restricted to a list."""
         return [flow(value) for value in self.layers[-1].get("enum", ())]
 
     @property
     def limits(self) -> list[str]:
         """Phrases such as `1 to 16 items` and `each at most 63 characters`."""
-        found = []
+        phrases = []
         for depth, layer in enumerate(self.layers):
             if type_name(layer) != "duration":
-                found += [f"each {phrase}" if depth else phrase for phrase in bounds(layer)]
-        return found
+                phrases += [f"each {phrase}" if depth else phrase for phrase in bounds(layer)]
+        return phrases
 
     @property
     def rules(self) -> list[str]:
         """The messages with which an API server refuses a value."""
-        layers = (layer for layer in self.layers if type_name(layer) != "duration")
-        return list(dict.fromkeys(rule["message"] for layer in layers for rule in layer.get(RULES, ())))
+        messages: list[str] = []
+        for layer in self.layers:
+            if type_name(layer) != "duration":
+                messages += [rule["message"] for rule in layer.get(RULES, ())]
+        return list(dict.fromkeys(messages))
 
     @property
     def nested_kinds(self) -> list["Kind"]:
-        """For a manifest inside another, or a patch of one: the lab's kinds whose `spec` it may hold."""
+        """The lab's kinds whose `spec` this field may contain, if it is a nested manifest or a patch."""
         children = self.children
         if "spec" not in children or not children["spec"].schema.get(OPEN):
             return []
-        chooser = children["kind"] if "kind" in children else children["system"].children["kind"]
-        return [kinds()[name] for name in chooser.values if name in kinds()]
+        kind_field = children["kind"] if "kind" in children else children["system"].children["kind"]
+        return [kinds()[name] for name in kind_field.values if name in kinds()]
 
 
 @dataclass(frozen=True)
 class Kind:
-    """A kind of resource. Its schema is parsed at the first use: parsing all of them takes a second."""
+    """A kind of resource. Its schema is parsed on first use, because parsing all kinds takes a second."""
 
     name: str
     plural: str
@@ -156,21 +162,22 @@ class Kind:
         return Field(self, (), {**schema, "properties": properties, "required": required})
 
     def answers_to(self, word: str) -> bool:
+        """Returns whether the word is the kind's name, plural or short name, in any case."""
         return word.lower() in (self.name.lower(), self.plural, *self.short_names)
 
 
 @cache
 def kinds() -> dict[str, Kind]:
-    """All kinds by name, from the head of each CRD."""
-    found = {}
+    """Returns all of the lab's kinds by name. Only the head of each CRD is parsed."""
+    by_name = {}
     for file in sorted(crd_folder().glob("*.yaml")):
         head, _, _ = file.read_text(encoding="utf-8").partition("\n  versions:")
         spec = documents(head)[0]["spec"]
         names = spec["names"]
-        found[names["kind"]] = Kind(
+        by_name[names["kind"]] = Kind(
             names["kind"], names["plural"], tuple(names["shortNames"]), spec["group"], file
         )
-    return found
+    return by_name
 
 
 def documents(text: str) -> list[Any]:
@@ -181,7 +188,7 @@ def documents(text: str) -> list[Any]:
 
 
 def pattern_of(schema: Schema) -> tuple[str, str] | None:
-    """The regular expression that a CEL rule requires of a string, and that rule's message."""
+    """Returns the regex that a CEL rule requires of a string, and that rule's message; or None."""
     for rule in schema.get(RULES, ()):
         if match := _MATCHES.fullmatch(rule["rule"]):
             return match[1].replace("\\\\", "\\"), rule["message"]
@@ -189,7 +196,7 @@ def pattern_of(schema: Schema) -> tuple[str, str] | None:
 
 
 def flow(value: Any) -> str:
-    """A value as YAML on one line: `{role: leader}`."""
+    """Formats a value as YAML on one line, such as `{role: leader}`."""
     if isinstance(value, dict):
         return "{" + ", ".join(f"{key}: {flow(inner)}" for key, inner in value.items()) + "}"
     if isinstance(value, list):
@@ -205,7 +212,7 @@ def flow(value: Any) -> str:
 
 
 def type_name(schema: Schema) -> str:
-    """The type as the reference calls it: JSON's type, or `duration`, `quantity`, `list` or `map`."""
+    """Returns the type as the reference calls it: JSON's type, or `duration`, `quantity`, `list` or `map`."""
     pattern = pattern_of(schema)
     if pattern and pattern[0] == _DURATION:
         return "duration"
@@ -220,12 +227,12 @@ def type_name(schema: Schema) -> str:
 def bounds(schema: Schema) -> Iterator[str]:
     """Yields phrases such as `1 to 16 items`."""
     for lower, upper, unit in _BOUNDS:
-        least, most = schema.get(lower), schema.get(upper)
-        units = unit + "s" if unit and (least if most is None else most) != 1 else unit
-        if least is not None and most is not None:
-            span = flow(most) if least == most else f"{flow(least)} to {flow(most)}"
+        minimum, maximum = schema.get(lower), schema.get(upper)
+        units = unit + "s" if unit and (minimum if maximum is None else maximum) != 1 else unit
+        if minimum is not None and maximum is not None:
+            span = flow(maximum) if minimum == maximum else f"{flow(minimum)} to {flow(maximum)}"
             yield f"{span}{units}"
-        elif least is not None:
-            yield f"at least {flow(least)}{units}"
-        elif most is not None:
-            yield f"at most {flow(most)}{units}"
+        elif minimum is not None:
+            yield f"at least {flow(minimum)}{units}"
+        elif maximum is not None:
+            yield f"at most {flow(maximum)}{units}"

@@ -11,28 +11,28 @@ MAX_STEPS: Final = 32
 
 
 def kind_named(word: str) -> Kind | None:
-    """By its name, plural or short name, in any case."""
+    """Returns the kind with this name, plural or short name, in any case; or None."""
     return next((kind for kind in kinds().values() if kind.answers_to(word)), None)
 
 
 def check_named(word: str) -> str | None:
-    """The name of a check or an anomaly as it is spelt."""
+    """Returns the correct spelling of the check or anomaly that matches the word in any case; or None."""
     return next((name for name in check_names() if name.lower() == word.lower()), None)
 
 
 def check_names() -> list[str]:
-    """All checks and anomalies, as the CRD lists them: importing their declarations takes a second."""
+    """Returns the names of all checks and anomalies from the CRD, as importing their code takes a second."""
     entry = kinds()[SCENARIO].root.children["spec"].children["expect"].children
     return [*entry["check"].values, *entry["anomaly"].values]
 
 
 def resolve(path: str) -> Field:
-    """Raises CliError that suggests what was meant."""
+    """Returns the field at a dotted path. Raises CliError, with suggestions, if there is none."""
     first, *steps = _steps(path)
     kind = kind_named(first)
     if kind is None:
-        meant = _meant(first, [*kinds(), *check_names()])
-        raise CliError(f"there is no kind or check {first!r}; {meant}`faultlab explain` lists them")
+        suggestion = _meant(first, [*kinds(), *check_names()])
+        raise CliError(f"there is no kind or check {first!r}; {suggestion}`faultlab explain` lists them")
     if len(steps) > MAX_STEPS:
         raise CliError(f"a path has at most {MAX_STEPS} fields")
     return _descend(kind.root, steps[len(_group_in(steps, kind)) :])
@@ -52,13 +52,13 @@ def complete(incomplete: str) -> list[str]:
 
 
 def _steps(path: str) -> list[str]:
-    """Leaves out indexes, so that a path from an error message works: `spec.timeline[0].at`."""
+    """Splits a path and drops its indexes, so that one from an error message works: `spec.timeline[0].at`."""
     steps = (step.partition("[")[0] for step in path.strip().split("."))
     return [step for step in steps if step and not step.isdigit()] or [path]
 
 
 def _group_in(steps: Sequence[str], kind: Kind) -> list[str]:
-    """The steps that only spell the API group, as in `scenarios.faultlab.dev`."""
+    """Returns the leading steps that only spell the API group, as in `scenarios.faultlab.dev`."""
     group = kind.group.split(".")
     return group if list(steps[: len(group)]) == group else []
 
@@ -77,14 +77,16 @@ def _descend(field: Field, steps: Sequence[str]) -> Field:
             return _descend(child, rest)
     if not field.children:
         raise CliError(f"{field.full_name} has no fields to explain: its type is {field.type}")
-    meant = _meant(step, [*field.children, *(kind.name for kind in field.nested_kinds)])
-    if not meant and (below := [each for each in field.walk() if each.name.lower() == step.lower()]):
-        meant = f"did you mean {min(below, key=lambda each: len(each.path)).full_name}? "
-    raise CliError(f"{field.full_name} has no field {step!r}; {meant}it has {', '.join(field.children)}")
+    suggestion = _meant(step, [*field.children, *(kind.name for kind in field.nested_kinds)])
+    if not suggestion and (
+        matches := [descendant for descendant in field.walk() if descendant.name.lower() == step.lower()]
+    ):
+        suggestion = f"did you mean {min(matches, key=lambda descendant: len(descendant.path)).full_name}? "
+    raise CliError(f"{field.full_name} has no field {step!r}; {suggestion}it has {', '.join(field.children)}")
 
 
 def _in_spec_of(kind: Kind, steps: Sequence[str]) -> Field:
-    """`spec` may stand before the kind's name, after it, or nowhere."""
+    """Resolves the steps within the kind's `spec`. They may begin with `spec`, or leave it out."""
     return _descend(kind.root.children["spec"], steps[1:] if steps and steps[0].lower() == "spec" else steps)
 
 
@@ -95,22 +97,26 @@ def _in_nested_spec(manifest: Field, steps: Sequence[str]) -> Field:
         if kind.answers_to(step):
             return _in_spec_of(kind, rest)
     specs = [kind.root.children["spec"] for kind in manifest.nested_kinds]
-    having = [
-        child for spec in specs for name, child in spec.children.items() if name.lower() == step.lower()
-    ]
-    if not having:
-        meant = _meant(step, {name for spec in specs for name in spec.children})
+    matches: list[Field] = []
+    for spec in specs:
+        matches += [child for name, child in spec.children.items() if name.lower() == step.lower()]
+    if not matches:
+        field_names: set[str] = set()
+        for spec in specs:
+            field_names.update(spec.children)
+        suggestion = _meant(step, field_names)
         names = ", ".join(kind.name for kind in manifest.nested_kinds)
         raise CliError(
-            f"{manifest.full_name}.spec has no field {step!r} in any kind; {meant}its kinds: {names}"
+            f"{manifest.full_name}.spec has no field {step!r} in any kind; {suggestion}its kinds: {names}"
         )
-    if all(each.schema == having[0].schema for each in having):
-        return _descend(having[0], rest)
-    choices = ", ".join(".".join([each.full_name, *rest]) for each in having)
-    raise CliError(f"the meaning of {having[0].name} depends on the kind: ask for one of {choices}")
+    if all(match.schema == matches[0].schema for match in matches):
+        return _descend(matches[0], rest)
+    choices = ", ".join(".".join([match.full_name, *rest]) for match in matches)
+    raise CliError(f"the meaning of {matches[0].name} depends on the kind: ask for one of {choices}")
 
 
 def _meant(word: str, names: Iterable[str]) -> str:
-    spelt = {name.lower(): name for name in names}
-    close = difflib.get_close_matches(word.lower()[:100], sorted(spelt), n=2, cutoff=0.7)
-    return f"did you mean {' or '.join(spelt[name] for name in close)}? " if close else ""
+    """Returns a `did you mean` question with the names closest to the word, or an empty string."""
+    spellings = {name.lower(): name for name in names}
+    similar = difflib.get_close_matches(word.lower()[:100], sorted(spellings), n=2, cutoff=0.7)
+    return f"did you mean {' or '.join(spellings[name] for name in similar)}? " if similar else ""

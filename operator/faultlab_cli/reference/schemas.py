@@ -23,8 +23,10 @@ _METADATA: Final[Schema] = {
 
 
 def json_schema(wanted: Sequence[Kind]) -> Schema:
-    """One schema, complete in itself, for manifests of these kinds. It accepts any document of another API,
-    so that a file may also hold Deployments and Services."""
+    """Builds one self-contained schema for manifests of these kinds.
+
+    The schema accepts any document of another API, so that a file may also contain Deployments and Services.
+    """
     definitions: dict[str, Schema] = {}
     api_version = wanted[0].api_version
     is_ours = {"properties": {"apiVersion": {"pattern": f"^{wanted[0].group}"}}}
@@ -65,7 +67,7 @@ def _manifest(kind: Kind, definitions: dict[str, Schema]) -> Schema:
 
 
 def _spec(kind: Kind, definitions: dict[str, Schema], *, patch: bool) -> Schema:
-    """A reference to the kind's spec. A patch of it requires no field."""
+    """Returns a `$ref` to the kind's spec, which it adds to `definitions`. A patch requires no field."""
     name = kind.name + ("Patch" if patch else "Spec")
     if name not in definitions:
         definitions[name] = _converted(kind.root.children["spec"], definitions, patch=patch)
@@ -74,18 +76,18 @@ def _spec(kind: Kind, definitions: dict[str, Schema], *, patch: bool) -> Schema:
 
 def _converted(field: Field, definitions: dict[str, Schema], *, patch: bool) -> Schema:
     layers = [_keywords(layer) for layer in field.layers]
-    item = layers[-1]
+    innermost = layers[-1]
     if children := field.children:
-        item["properties"] = {
+        innermost["properties"] = {
             name: _converted(child, definitions, patch=patch) for name, child in children.items()
         }
         if not field.layers[-1].get(OPEN):
-            item["additionalProperties"] = False
+            innermost["additionalProperties"] = False
     if patch:
-        item.pop("required", None)
+        innermost.pop("required", None)
     if field.nested_kinds:
-        item["properties"]["spec"] = {"type": "object", "description": children["spec"].description}
-        item["allOf"] = _specs_by_kind(field, definitions)
+        innermost["properties"]["spec"] = {"type": "object", "description": children["spec"].description}
+        innermost["allOf"] = _specs_by_kind(field, definitions)
     for outer, inner in pairwise(layers):
         outer["items" if "items" in outer else "additionalProperties"] = inner
     return layers[0]
@@ -111,7 +113,7 @@ def _specs_by_kind(field: Field, definitions: dict[str, Schema]) -> list[Schema]
 
 
 def _keywords(schema: Schema) -> Schema:
-    """The node without Kubernetes' extensions."""
+    """Returns the schema node without Kubernetes' extensions."""
     kept = {key: value for key, value in schema.items() if key != "format" and not key.startswith("x-")}
     if schema.get(INT_OR_STRING):
         kept["type"] = ["string", "integer"]

@@ -1,6 +1,7 @@
 """Parses resource arguments: `raft,pods`, `all`, `raft demo store`, `raft/demo`, as kubectl takes it."""
 
 from collections.abc import Sequence
+from itertools import product
 from typing import NamedTuple
 
 from faultlab_cli.cluster.kube import Kube, Resource
@@ -8,30 +9,35 @@ from faultlab_cli.errors import CliError
 
 
 class Pointed(NamedTuple):
-    """A kind, and one object of it or (where None) all."""
+    """A kind, and the name of one of its objects. The name None means all objects."""
 
     resource: Resource
     name: str | None
 
 
 def pointed(kube: Kube, words: Sequence[str]) -> list[Pointed]:
-    """Resolves resource arguments; raises CliError where they mix two ways of pointing, or name nothing
-    known."""
+    """Resolves resource arguments.
+
+    Raises CliError if they mix `KIND/NAME` with `KIND NAME`, or are unknown.
+    """
     if any("/" in word for word in words):
         return [_pair(kube, word) for word in words]
     kinds, names = words[0], words[1:]
-    resources = [resource for kind in kinds.split(",") if kind for resource in kube.resources(kind)]
+    resources: list[Resource] = []
+    for kind in kinds.split(","):
+        if kind:
+            resources += kube.resources(kind)
     if not resources:
         raise CliError("no resource is named: write for example raft,pods")
-    return [Pointed(resource, name) for resource in dict.fromkeys(resources) for name in names or (None,)]
+    return [Pointed(resource, name) for resource, name in product(dict.fromkeys(resources), names or (None,))]
 
 
 def named(kube: Kube, words: Sequence[str]) -> list[tuple[Resource, str]]:
-    """The same where a name is a must; raises CliError without one."""
-    found = pointed(kube, words)
-    if any(name is None for _, name in found):
+    """Resolves resource arguments that must name single objects. Raises CliError if a name is missing."""
+    refs = pointed(kube, words)
+    if any(name is None for _, name in refs):
         raise CliError(f"which one? write {words[0]} NAME, or {words[0].partition(',')[0]}/NAME")
-    return [(resource, str(name)) for resource, name in found]
+    return [(resource, str(name)) for resource, name in refs]
 
 
 def _pair(kube: Kube, word: str) -> Pointed:

@@ -20,7 +20,7 @@ from faultlab_cli.terminal.plain import Printer
 POLL_S = 0.1
 OUTPUTS = ("table", "wide", "yaml", "json", "name")
 DESCRIBE = {"Kubectl-Command": "faultlab describe"}
-"""With this header, the embedded world adds a warning that says how to reach a pod."""
+"""The header that makes the embedded world add a warning that explains how to reach a pod."""
 _WARNING = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
 
 
@@ -34,26 +34,29 @@ def get(
     selector: str | None = None,
     watch: bool = False,
 ) -> None:
-    """Prints what the words point at (of a kind without a name all, or those that a label selector picks), in
-    the columns that the server gives. Without a namespace those of all, each with its own."""
+    """Prints the objects that the arguments refer to, in the columns that the server provides.
+
+    A kind without a name means all its objects, or those that match `selector`. If `namespace` is None,
+    objects of all namespaces are printed, each with its namespace.
+    """
     if output not in OUTPUTS:
         raise CliError(f"unknown output {output!r}; use one of {', '.join(OUTPUTS)}")
-    found = pointed(kube, words)
-    if selector and any(name for _, name in found):
+    refs = pointed(kube, words)
+    if selector and any(name for _, name in refs):
         raise CliError("--selector cannot be combined with a name: use one or the other")
     if output in ("table", "wide"):
         show = tables.watch if watch else tables.show
-        show(kube, console, found, namespace=namespace, selector=selector, wide=output == "wide")
+        show(kube, console, refs, namespace=namespace, selector=selector, wide=output == "wide")
         return
     if watch:
         raise CliError("-w shows a table: leave -o out, or write -o wide")
     params = {"labelSelector": selector} if selector else {}
-    documents = [kube.get(resource.path(namespace, name), params=params) for resource, name in found]
+    documents = [kube.get(resource.path(namespace, name), params=params) for resource, name in refs]
     document = documents[0] if len(documents) == 1 else _as_list(documents)
     if output == "name":
-        for resource, answer in zip((resource for resource, _ in found), documents, strict=True):
-            for item in answer.get("items", [answer]):
-                console.print(f"{resource.plural}/{item['metadata']['name']}", highlight=False)
+        for resource, response in zip((resource for resource, _ in refs), documents, strict=True):
+            for manifest in response.get("items", [response]):
+                console.print(f"{resource.plural}/{manifest['metadata']['name']}", highlight=False)
     elif output == "json":
         console.print_json(data=document)
     else:
@@ -61,55 +64,63 @@ def get(
 
 
 def _as_list(documents: Sequence[Document]) -> Document:
-    items = [item for document in documents for item in document.get("items", [document])]
+    items: list[Document] = []
+    for document in documents:
+        items += document.get("items", [document])
     return {"apiVersion": "v1", "kind": "List", "items": items}
 
 
 def apply(kube: Kube, console: Printer, documents: Sequence[Document], *, namespace: str) -> Document:
-    """Applies the manifests in order. Returns the objects as they are then, in a List."""
+    """Applies the manifests in order. Returns the resulting objects in a List."""
     items = []
     for document in documents:
-        made, outcome = kube.apply(document, namespace)
-        items.append(made)
+        applied, outcome = kube.apply(document, namespace)
+        items.append(applied)
         console.print(f"{document['kind'].lower()}/{document['metadata']['name']} {outcome}", highlight=False)
     return _as_list(items)
 
 
 def delete(kube: Kube, console: Printer, words: Sequence[str], *, namespace: str, wait_s: float) -> None:
-    """Deletes what the words name, and waits until it is gone."""
-    _delete(kube, console, [(r, name, namespace) for r, name in named(kube, words)], wait_s)
+    """Deletes the objects that the arguments name, and waits until they are gone."""
+    _delete(kube, console, [(resource, name, namespace) for resource, name in named(kube, words)], wait_s)
 
 
 def delete_files(
     kube: Kube, console: Printer, paths: Sequence[str], *, namespace: str, wait_s: float
 ) -> None:
-    """Deletes what manifests describe, the last first: what came later may rest on what came before."""
-    documents = [document for path in paths for document in read_manifests(path)]
+    """Deletes the objects in the manifests in reverse order, as later ones may depend on earlier ones."""
+    documents: list[Document] = []
+    for path in paths:
+        documents += read_manifests(path)
     if not documents:
         raise CliError(f"{', '.join(paths)}: no manifest found")
-    found = [
-        (kube.resource_of(document), document["metadata"]["name"], document["metadata"].get("namespace"))
-        for document in reversed(documents)
-    ]
-    _delete(kube, console, [(r, name, place or namespace) for r, name, place in found], wait_s)
+    targets: list[tuple[Resource, str, str]] = []
+    for document in reversed(documents):
+        resource, metadata = kube.resource_of(document), document["metadata"]
+        targets.append((resource, metadata["name"], metadata.get("namespace") or namespace))
+    _delete(kube, console, targets, wait_s)
 
 
 def _delete(kube: Kube, console: Printer, found: Sequence[tuple[Resource, str, str]], wait_s: float) -> None:
-    """Asks for all, then waits for all, `wait_s` altogether. One that is missing does not keep the others."""
+    """Requests all deletions, then waits up to `wait_s` in total for them.
+
+    Each target is a resource, a name and a namespace. A missing object does not stop the other deletions, and
+    raises CliError at the end.
+    """
     missing = []
-    asked = []
+    pending = []
     for resource, name, namespace in found:
         path = resource.path(namespace, name)
-        there = kube.find(path)
-        if there is None or not kube.delete(path):
+        existing = kube.find(path)
+        if existing is None or not kube.delete(path):
             missing.append(f"there is no {resource.kind} {name} in namespace {namespace}")
         else:
-            asked.append((resource, name, path, there["metadata"].get("uid")))
+            pending.append((resource, name, path, existing["metadata"].get("uid")))
     deadline = time.monotonic() + wait_s
-    for resource, name, path, uid in asked:
-        while (held := kube.holds(path, uid)) and time.monotonic() < deadline:
+    for resource, name, path, uid in pending:
+        while (still_exists := kube.holds(path, uid)) and time.monotonic() < deadline:
             time.sleep(POLL_S)
-        deletion = "is being deleted" if held else "deleted"
+        deletion = "is being deleted" if still_exists else "deleted"
         console.print(f"{resource.plural}/{name} {deletion}", highlight=False)
     if missing:
         raise CliError("; ".join(missing), code=1)
@@ -118,25 +129,27 @@ def _delete(kube: Kube, console: Printer, found: Sequence[tuple[Resource, str, s
 def describe(
     kube: Kube, console: Printer, words: Sequence[str], *, namespace: str, output: Output = Output.table
 ) -> None:
-    """Prints each object without its noise, its conditions as a table, and its events; or for programs one
-    List of the objects, each before its events."""
-    found = named(kube, words)
+    """Prints each object without its managed fields, its conditions as a table, and its events.
+
+    As JSON or YAML, prints one List in which each object is followed by its events.
+    """
+    refs = named(kube, words)
     if output is not Output.table:
         items = []
-        for resource, name in found:
+        for resource, name in refs:
             document = kube.get(resource.path(namespace, name))
             items += [document, *_events(kube, resource, document, namespace)]
         show(_as_list(items), output)
         return
-    for number, (resource, name) in enumerate(found):
+    for number, (resource, name) in enumerate(refs):
         if number:
             console.print("\n---")
         _describe(kube, console, resource, name, namespace)
 
 
 def _describe(kube: Kube, console: Printer, resource: Resource, name: str, namespace: str) -> None:
-    answer = kube.request("GET", resource.path(namespace, name), headers=DESCRIBE)
-    document = answer.json()
+    response = kube.request("GET", resource.path(namespace, name), headers=DESCRIBE)
+    document = response.json()
     document["metadata"].pop("managedFields", None)
     if document.get("kind") in ("Scenario", "LoadTest"):
         from faultlab_operator.common.masking import masked
@@ -147,10 +160,13 @@ def _describe(kube: Kube, console: Printer, resource: Resource, name: str, names
     if conditions:
         console.print("\nConditions:")
         fields = ("type", "status", "reason", "lastTransitionTime", "message")
-        rows = [[cell(condition.get(field)) for field in fields] for condition in conditions]
+        rows: list[list[str]] = []
+        for condition in conditions:
+            values = map(condition.get, fields)
+            rows.append([cell(value) for value in values])
         print_columns(console, ["TYPE", "STATUS", "REASON", "SINCE", "MESSAGE"], rows)
     _print_events(kube, console, resource, document, namespace)
-    for warning in _WARNING.findall(answer.headers.get("Warning", "")):
+    for warning in _WARNING.findall(response.headers.get("Warning", "")):
         console.print("\nWarning: " + re.sub(r"\\(.)", r"\1", warning), soft_wrap=True, markup=False)
 
 
@@ -164,8 +180,10 @@ def logs(
     tail: int | None,
     previous: bool = False,
 ) -> None:
-    """Copies a container's log (with `previous` that of the run before) to standard output, line by line
-    as it grows with `follow`."""
+    """Copies a container's log to standard output.
+
+    `previous` selects the log from before the last restart. `follow` keeps copying as the log grows.
+    """
     params: dict[str, Any] = {"follow": str(follow).lower(), "previous": str(previous).lower()}
     if container:
         params["container"] = container
@@ -195,10 +213,10 @@ def _print_events(
     if not events:
         return
     console.print("\nEvents:")
-    rows = [
-        [_when(event), *(cell(event.get(field)) for field in ("type", "reason", "message"))]
-        for event in events
-    ]
+    rows: list[list[str]] = []
+    for event in events:
+        cells = [cell(event.get(field)) for field in ("type", "reason", "message")]
+        rows.append([_when(event), *cells])
     print_columns(console, ["LAST SEEN", "TYPE", "REASON", "MESSAGE"], rows)
 
 

@@ -17,16 +17,16 @@ FOREVER = httpx.Timeout(10.0, read=None)
 EXPIRED = 410
 """The HTTP status for an expired watch version."""
 PAUSE_S = 0.5
-"""Between two watches, so that a server that ends each at once is not flooded."""
+"""The pause between two watches, so that a server that ends each watch at once is not flooded."""
 Identity = tuple[str, str, str]
 """An object's namespace, name and uid."""
 
 
 class Columns:
-    """The columns of one kind; as wide as the rows that are printed first."""
+    """Prints the rows of one kind. The rows that are printed first determine the columns' widths."""
 
     def __init__(self, console: Printer, *, wide: bool, namespaces: bool, prefix: str = "") -> None:
-        """`namespaces`: each row begins with its own. `prefix` is prepended to names, to tell kinds apart."""
+        """`namespaces` starts each row with its namespace. `prefix` precedes names, to tell kinds apart."""
         self._console = console
         self._wide = wide
         self._namespaces = namespaces
@@ -35,7 +35,7 @@ class Columns:
         self._widths: list[int] = []
 
     def print(self, table: Document) -> None:
-        """The rows, the first time under their header."""
+        """Prints the rows of a server-side Table. The first call also prints the header."""
         lines: list[list[str]] = []
         if self._shown is None:
             columns = table.get("columnDefinitions")
@@ -65,24 +65,26 @@ def show(
     selector: str | None,
     wide: bool,
 ) -> None:
-    """A table for each kind, with the kind before each name where there are several."""
+    """Prints a table for each kind. If there are several kinds, each name is prefixed with its kind."""
     kinds = list(dict.fromkeys(resource for resource, _ in found))
-    shown = 0
+    printed_tables = 0
     for resource in kinds:
         names = [name for kind, name in found if kind == resource]
         tables = [_table(kube, Pointed(resource, name), namespace, selector) for name in names]
-        rows = [row for table in tables for row in table.get("rows") or ()]
+        rows: list[Document] = []
+        for table in tables:
+            rows += table.get("rows") or ()
         if not rows:
             continue
-        if shown:
+        if printed_tables:
             console.print()
-        shown += 1
+        printed_tables += 1
         prefix = f"{resource.singular}/" if len(kinds) > 1 else ""
         columns = Columns(
             console, wide=wide, namespaces=namespace is None and resource.namespaced, prefix=prefix
         )
         columns.print({**tables[0], "rows": rows})
-    if not shown:
+    if not printed_tables:
         where = f" in namespace {namespace}" if namespace else ""
         console.print(f"No resources found{where}.", highlight=False)
 
@@ -96,7 +98,7 @@ def watch(
     selector: str | None,
     wide: bool,
 ) -> None:
-    """The table of one kind, and then a row for each change, until it is interrupted."""
+    """Prints the table of one kind, and then a row for each change, until it is interrupted."""
     if len(found) != 1:
         raise CliError("-w watches only one kind or one object")
     resource, name = found[0]
@@ -109,7 +111,10 @@ def watch(
 
 
 class _Watch:
-    """Lists and then watches, also for one object: its own version may be older than the server remembers."""
+    """Lists objects and then watches them.
+
+    It lists even a single object, whose own resource version may be older than the server remembers.
+    """
 
     def __init__(self, kube: Kube, columns: Columns, path: str, params: dict[str, str]) -> None:
         self._kube = kube
@@ -117,7 +122,7 @@ class _Watch:
         self._path = path
         self._params = params
         self._version = ""
-        """Where the next watch begins."""
+        """The resource version at which the next watch begins."""
         self._rows: dict[Identity, Document] = {}
         """The last row that was printed for each object that exists."""
 
@@ -136,11 +141,11 @@ class _Watch:
         """Prints the rows that have changed. A deleted object gets its last row, as in a watch."""
         table = self._kube.get(self._path, params=self._params, headers={"Accept": TABLE})
         before, self._rows = self._rows, {_identity(row): row for row in table.get("rows") or ()}
-        missed = [row for identity, row in before.items() if identity not in self._rows]
+        changed_rows = [row for identity, row in before.items() if identity not in self._rows]
         for identity, row in self._rows.items():
             if identity not in before or _version(before[identity]["object"]) != _version(row["object"]):
-                missed.append(row)
-        self._columns.print({**table, "rows": missed})
+                changed_rows.append(row)
+        self._columns.print({**table, "rows": changed_rows})
         self._version = _version(table)
 
     def _follow(self) -> None:
@@ -193,16 +198,23 @@ def _identity(row: Document) -> Identity:
 
 
 def widths(lines: Sequence[Sequence[str]]) -> list[int]:
-    return [max(len(line[column]) for line in lines) for column in range(len(lines[0]))]
+    result: list[int] = []
+    for column in range(len(lines[0])):
+        cells = [line[column] for line in lines]
+        result.append(max(map(len, cells)))
+    return result
 
 
 def print_columns(console: Printer, header: list[str], rows: list[list[str]]) -> None:
-    """A header and its rows."""
+    """Prints a header and its rows in aligned columns."""
     print_lines(console, [header, *rows], widths([header, *rows]))
 
 
 def print_lines(console: Printer, lines: Sequence[Sequence[str]], wide: Sequence[int]) -> None:
-    """Never folded: a URL or a name that is cut into two lines cannot be copied."""
+    """Prints lines of cells in aligned columns.
+
+    It never wraps, because a wrapped URL or name cannot be copied.
+    """
     for line in lines:
         text = "   ".join(cell.ljust(width) for cell, width in zip(line, wide, strict=True)).rstrip()
         console.print(text, soft_wrap=True, highlight=False, markup=False)

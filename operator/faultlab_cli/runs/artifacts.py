@@ -20,19 +20,19 @@ REPORT_FILE = "report.html"
 
 
 def default_folder(name: str, when: datetime) -> Path:
-    """`results/NAME-TIME`, with local time."""
+    """Returns `results/NAME-TIME`, in local time."""
     return Path("results") / f"{name}-{when.astimezone().strftime('%Y%m%d-%H%M%S')}"
 
 
 def fetch(operator: OperatorPod, base: str, names: Iterable[str], folder: Path) -> None:
-    """Downloads the files under the operator's path `base` into the folder, which is made.
+    """Downloads the files under the operator's path `base` into the folder, which it creates if needed.
 
     A user who may read the page's token also gets logs and response bodies, and the report that quotes them.
     """
     token = operator.read_token()
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        # Those of an earlier run in the same folder would be taken for this run's.
+        # Remove these files of an earlier run in the same folder, or they would be taken for this run's.
         for name in (*TOKEN_ONLY_FILES, PUBLIC_REPORT_FILE):
             (folder / name).unlink(missing_ok=True)
         for name in names:
@@ -45,7 +45,10 @@ def fetch(operator: OperatorPod, base: str, names: Iterable[str], folder: Path) 
 
 
 def verdict_in(folder: Path) -> VerdictDocument | None:
-    """None where the run left none."""
+    """Reads the verdict.json in a run's folder.
+
+    Returns None if there is none; raises CliError if it is invalid.
+    """
     file = folder / VERDICT_FILE
     if not file.exists():
         return None

@@ -19,7 +19,7 @@ from faultlab_cli.outputs import check_file
 from faultlab_cli.terminal.documents import Output, show
 
 JOB_SUMMARY = "GITHUB_STEP_SUMMARY"
-"""GitHub's file for a step's summary: runs are appended to it."""
+"""The variable that names GitHub's file for a step's summary. Runs are appended to that file."""
 NOT_RUN: Final = "the command ended before this scenario had a verdict"
 
 
@@ -30,7 +30,7 @@ class Papers:
     junit: Path | None = None
     summary: Path | None = None
     printed: Output = Output.table
-    """json and yaml: the verdict's document on standard output."""
+    """The format in which the verdict's document is printed on standard output, unless it is `table`."""
 
     def check(self) -> None:
         """Raises CliError if a report cannot be written, so that the user learns it before the run."""
@@ -39,7 +39,10 @@ class Papers:
                 check_file(path)
 
     def write(self, verdict: VerdictDocument, folder: Path, page: str | None = None) -> None:
-        """Writes the reports of the run in the folder; `page`: its report's address, where it has one."""
+        """Writes the reports of the run in the folder.
+
+        `page` is the URL of the run's HTML report, if it has one.
+        """
         from faultlab_cli.runs import job_summary, junit
 
         if self.junit:
@@ -61,7 +64,7 @@ class Papers:
 
     @contextmanager
     def of(self, scenario: str) -> Iterator[None]:
-        """Surrounds a scenario's run. If the block raises CliError, the reports get that error."""
+        """Wraps a scenario's run. If the block raises CliError, the reports get that error."""
         self.check()
         self._begin(scenario)
         try:
@@ -71,7 +74,9 @@ class Papers:
             raise
 
     def _begin(self, scenario: str) -> None:
-        """Replaces an earlier job's files at once: a command that is killed must not leave them green."""
+        """Replaces an earlier job's files at once, so that a command that is killed does not leave them
+        green.
+        """
         if not (self.junit or self.summary):
             return
         from faultlab_cli.runs import job_summary, junit
@@ -87,7 +92,7 @@ NONE = Papers()
 
 
 class _ScenarioResult(NamedTuple):
-    """What became of one scenario of a series: a verdict, or the reason why it has none."""
+    """The result of one scenario of a series: a verdict, or the reason why it has none."""
 
     verdict: VerdictDocument | None = None
     folder: Path = Path()
@@ -97,14 +102,14 @@ class _ScenarioResult(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class SeriesPapers(Papers):
-    """The same reports for several scenarios: one file of each kind, and one document."""
+    """The CI reports for several scenarios, combined into one file of each kind and one document."""
 
     scenarios: tuple[str, ...]
     _results: dict[str, _ScenarioResult] = field(default_factory=dict)
 
     def write(self, verdict: VerdictDocument, folder: Path, page: str | None = None) -> None:
-        running = self.scenarios[len(self._results)]
-        self._results[running] = _ScenarioResult(verdict, folder, page)
+        current_scenario = self.scenarios[len(self._results)]
+        self._results[current_scenario] = _ScenarioResult(verdict, folder, page)
         self._write_junit()
 
     def write_failure(self, scenario: str, reason: str) -> None:
@@ -113,7 +118,7 @@ class SeriesPapers(Papers):
 
     @contextmanager
     def of_all(self) -> Iterator[None]:
-        """Surrounds the whole series.
+        """Wraps the whole series, and writes the summary and the document at its end.
 
         The JUnit file lists every scenario from the start, so that a job which is killed leaves neither an
         earlier job's file nor one that has only the scenarios that passed.
@@ -125,10 +130,11 @@ class SeriesPapers(Papers):
         finally:
             self._write_summary()
             if self.printed is not Output.table:
-                show({"scenarios": [_entry(*each) for each in self._all().items()]}, self.printed)
+                entries = [_entry(name, result) for name, result in self._all().items()]
+                show({"scenarios": entries}, self.printed)
 
     def _begin(self, scenario: str) -> None:
-        """`of_all` has done that."""
+        """Does nothing, because `reporting_series` has already replaced the JUnit file."""
 
     def _all(self) -> dict[str, _ScenarioResult]:
         return {name: self._results.get(name, _ScenarioResult(error=NOT_RUN)) for name in self.scenarios}
@@ -152,13 +158,13 @@ class SeriesPapers(Papers):
         from faultlab_cli.runs import job_summary
 
         results = self._all()
-        parts = [job_summary.overview({name: result.verdict for name, result in results.items()})]
+        sections = [job_summary.overview({name: result.verdict for name, result in results.items()})]
         for name, (verdict, folder, page, error) in results.items():
             if verdict is not None:
-                parts.append(job_summary.of_verdict(verdict, folder, page, os.environ))
+                sections.append(job_summary.of_verdict(verdict, folder, page, os.environ))
             else:
-                parts.append(job_summary.of_failure(name, error or ""))
-        _write(self.summary, "".join(parts).encode())
+                sections.append(job_summary.of_failure(name, error or ""))
+        _write(self.summary, "".join(sections).encode())
 
 
 def _entry(name: str, result: _ScenarioResult) -> dict[str, object]:

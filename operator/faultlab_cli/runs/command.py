@@ -1,4 +1,4 @@
-"""The three ways of `faultlab run`: one scenario, a scenario with its alternatives, or several in a file."""
+"""The three modes of `faultlab run`: one scenario, a scenario with its alternatives, or several in a file."""
 
 # Imports inside functions are deferred to keep start-up fast.
 
@@ -41,7 +41,7 @@ class RunCommand:
     """Advice to add to the last screen of each run."""
 
     def execute(self) -> int:
-        """Returns the exit code. Raises CliError."""
+        """Validates and runs the scenarios, and returns the exit code. Raises CliError."""
         request = self.request
         with self.papers.of(request.only or request.given.stem):
             if request.locustfile is None and request.client is None and (request.include or request.exclude):
@@ -59,11 +59,11 @@ class RunCommand:
         return self._run_single(variant)
 
     def _destination(self) -> Destination:
-        place = self.place
-        if place.is_simulation:
+        target = self.place
+        if target.is_simulation:
             return Destination()
         return destination_for(
-            contexts.cluster(place.world), place.kubeconfig, place.context, place.namespace
+            contexts.cluster(target.world), target.kubeconfig, target.context, target.namespace
         )
 
     def _run_single(self, variant: Variant) -> int:
@@ -82,7 +82,7 @@ class RunCommand:
         outcome = self._run_in_a_world(name, variant, out)
         try:
             compare(before, outcome.folder, self.console)
-        finally:  # The verdict holds even if the earlier run cannot be read.
+        finally:  # Print the verdict even if the earlier run cannot be read.
             self._conclude(outcome)
         return outcome.exit_code
 
@@ -93,13 +93,13 @@ class RunCommand:
     def _run_with_alternatives(self, manifest: Manifest, requested: Variant, destination: Destination) -> int:
         from faultlab_cli.alternatives.series import all_variants, compare_all, run_each
 
-        for_one_run = {
+        single_run_options = {
             "--junit": self.papers.junit,
             "--summary": self.papers.summary,
             "--compare": self.compare_with,
             "--keep": self.keep,
         }
-        for option, value in for_one_run.items():
+        for option, value in single_run_options.items():
             if value:
                 raise CliError(f"{option} applies to one run: leave it or --alternatives out")
         variants = all_variants(manifest, requested, self.request, destination)
@@ -118,17 +118,17 @@ class RunCommand:
 
     def _run_several(self, variants: Sequence[Variant]) -> int:
         by_name = {variant.document["metadata"]["name"]: variant for variant in variants}
-        for_one_scenario = {
+        single_scenario_options = {
             "--compare": self.compare_with,
             "--keep": self.keep,
             "--alternatives": self.alternatives,
         }
-        for option, value in for_one_scenario.items():
+        for option, value in single_scenario_options.items():
             if value:
                 raise CliError(
                     f"{option} applies to one scenario: add --only with one of {', '.join(by_name)}"
                 )
-        papers = SeriesPapers(
+        series_reports = SeriesPapers(
             self.papers.junit, self.papers.summary, self.papers.printed, scenarios=tuple(by_name)
         )
 
@@ -136,10 +136,12 @@ class RunCommand:
             variant = by_name[name]
             self._announce(variant)
             with self._world_for([variant]) as run:
-                outcome = run(variant.document, folder, papers)
+                outcome = run(variant.document, folder, series_reports)
             return self._conclude(outcome)
 
-        return run_series(papers, run_named, self.out, self.console, simulated=self.place.is_simulation)
+        return run_series(
+            series_reports, run_named, self.out, self.console, simulated=self.place.is_simulation
+        )
 
     def _conclude(self, outcome: Outcome) -> int:
         """Prints a run's last screen, and returns its exit code."""

@@ -1,4 +1,4 @@
-"""`faultlab compare`, `run --compare` and `run --alternatives`: runs side by side, here and on a page."""
+"""Compares runs in the terminal and on a page, for `compare`, `run --compare` and `run --alternatives`."""
 
 import os
 import webbrowser
@@ -27,12 +27,15 @@ LAST: Final = "last"
 RESULTS: Final = Path("results")
 PAGE: Final = "comparison.html"
 NARROWEST_COLUMN: Final = 18
-"""Characters. In narrower columns, the sentences are printed below the table."""
+"""The width, in characters, that a column needs for sentences. Otherwise they are printed below the table."""
 
 
 def earlier_run(wanted: str, name: str, out: Path | None = None) -> Path:
-    """The folder of the run to compare with: as given, or for `last` the latest of this scenario in
-    `results/`, or beside `out`. Raises CliError where there is none."""
+    """Returns the folder of the run to compare with. Raises CliError if there is none.
+
+    `reference` is a folder, or `last` for the latest run of the scenario `name` in `results/` or beside
+    `out`.
+    """
     if wanted != LAST:
         folder = Path(wanted)
         if not (folder / VERDICT_FILE).is_file():
@@ -40,19 +43,19 @@ def earlier_run(wanted: str, name: str, out: Path | None = None) -> Path:
                 f"{folder} has no {VERDICT_FILE}: name the folder of a run, or write --compare {LAST}"
             )
         return folder
-    home = RESULTS if out is None else out.parent
-    runs = [file.parent for file in home.glob(f"*/{VERDICT_FILE}") if file.parent != out]
-    own = [folder for folder in runs if _scenario(folder) == name]
-    if not own:
+    results_folder = RESULTS if out is None else out.parent
+    runs = [file.parent for file in results_folder.glob(f"*/{VERDICT_FILE}") if file.parent != out]
+    same_scenario = [folder for folder in runs if _scenario(folder) == name]
+    if not same_scenario:
         raise CliError(
-            f"there is no earlier run of {name} in {home}/: run it once without --compare, or name the "
-            "folder of a run"
+            f"there is no earlier run of {name} in {results_folder}/: run it once without --compare, "
+            "or name the folder of a run"
         )
-    return max(own, key=lambda folder: (folder / VERDICT_FILE).stat().st_mtime)
+    return max(same_scenario, key=lambda folder: (folder / VERDICT_FILE).stat().st_mtime)
 
 
 def _scenario(folder: Path) -> str | None:
-    """Identifies the run's scenario; None for a folder that another version wrote or somebody spoilt."""
+    """Returns the name of the run's scenario, or None if its verdict is damaged or from another version."""
     try:
         verdict = verdict_in(folder)
     except CliError:
@@ -68,25 +71,30 @@ def compare(
     open_page: bool | None = None,
     output: Output = Output.table,
 ) -> Path:
-    """Prints the lessons of two runs and the other numbers that differ, writes the page into the folder of
-    the later run, and opens it where there is a browser (`open_page` None) or in any case (True)."""
+    """Prints the summaries of two runs and the other numbers that differ, and returns the comparison page.
+
+    The page is written into the folder `after`. It is opened if `open_page` is True, or if it is None and
+    there is a browser.
+    """
     from faultlab_operator.report import comparison
 
     page = after / PAGE
     old, new = runs = _judged(list(zip(comparison.LABELS, (before, after), strict=True)), page)
     _write(page, comparison.render_runs(runs))
     if output is not Output.table:
-        named = {
+        differences = {
             "about": comparison.changed_surroundings(old.verdict, new.verdict),
             "settings": comparison.changed_settings(old.verdict.settings, new.verdict.settings),
-            "numbers": [each for each in comparison.numbers(old, new) if each.before != each.after],
+            "numbers": [number for number in comparison.numbers(old, new) if number.before != number.after],
         }
-        document = {name: [each._asdict() for each in found] for name, found in named.items()}
+        document: dict[str, object] = {}
+        for name, changes in differences.items():
+            document[name] = [change._asdict() for change in changes]
         show({"runs": _described(runs, (before, after)), **document, "page": str(page)}, output)
         return page
     _print_lessons(console, runs)
-    if further := [row for row in comparison.further_numbers(runs) if row.differs]:
-        console.print(fitted_table(_heads("also different", runs), [_cells(further)], console.width))
+    if differing_rows := [row for row in comparison.further_numbers(runs) if row.differs]:
+        console.print(fitted_table(_heads("also different", runs), [_cells(differing_rows)], console.width))
     console.print(Text(f"  compared with {before}"), soft_wrap=True)
     _offer(console, "both on one axis", page, open_page)
     return page
@@ -101,10 +109,10 @@ def compare_lessons(
     open_page: bool | None = None,
     output: Output = Output.table,
 ) -> Path:
-    """Prints one table with a column for each label and its run's folder, and writes the same as `page`.
+    """Prints one table with a column for each run, writes the same to `page`, and returns `page`.
 
-    `without_verdict` has the label of each run that gets no column, and why. `open_page` is as for `compare`.
-    Raises CliError where a folder is not that of a run with a verdict.
+    `runs` has each run's label and folder. `without_verdict` has the label of each run that gets no column,
+    and the reason. `open_page` is as for `compare`. Raises CliError if a folder has no verdict.
     """
     from faultlab_operator.report import comparison, side_by_side
 
@@ -114,7 +122,7 @@ def compare_lessons(
     warnings = [f"{label} came to no verdict: {reason}" for label, reason in without_verdict]
     _write(page, comparison.render_runs(judged, warnings))
     if output is not Output.table:
-        differing, _ = side_by_side.differences([each.verdict for each in judged])
+        differing, _ = side_by_side.differences([run.verdict for run in judged])
         settings = [{"name": row.name, "values": row.texts} for row in differing]
         described = _described(judged, [folder for _, folder in runs])
         missing = [{"label": label, "reason": reason} for label, reason in without_verdict]
@@ -128,7 +136,7 @@ def compare_lessons(
 
 
 def _judged(runs: Sequence[tuple[str, Path]], page: Path) -> "list[Judged]":
-    # These load slowly, and a run is waited for before.
+    # Imported late: these modules load slowly, and are only needed after a run has ended.
     from faultlab_operator.judge.loaded_run import load_run
     from faultlab_operator.replay.playback import replay
     from faultlab_operator.report.comparison import Judged
@@ -160,8 +168,8 @@ def _write(page: Path, text: str) -> None:
 
 def _described(runs: "Sequence[Judged]", folders: Sequence[Path]) -> list[dict[str, object]]:
     return [
-        {"label": each.label, "folder": str(folder), "verdict": each.verdict.verdict, "lesson": each.lesson}
-        for each, folder in zip(runs, folders, strict=True)
+        {"label": run.label, "folder": str(folder), "verdict": run.verdict.verdict, "lesson": run.lesson}
+        for run, folder in zip(runs, folders, strict=True)
     ]
 
 
@@ -169,15 +177,15 @@ def _print_lessons(console: Console, runs: "Sequence[Judged]") -> None:
     from faultlab_operator.report import side_by_side
 
     has_room = console.width // (len(runs) + 1) >= NARROWEST_COLUMN
-    differing, brief = side_by_side.differences([each.verdict for each in runs])
-    outcomes = [[Text("Verdict"), *(badge(each.verdict, each.lesson) for each in runs)]]
+    differing, brief = side_by_side.differences([run.verdict for run in runs])
+    outcomes = [[Text("Verdict"), *(badge(run.verdict, run.lesson) for run in runs)]]
     if has_room:
-        outcomes.append([Text("What happened"), *(Text(each.lesson.happened) for each in runs)])
-    figures = _cells(side_by_side.figure_rows([each.lesson for each in runs]))
+        outcomes.append([Text("What happened"), *(Text(run.lesson.happened) for run in runs)])
+    figures = _cells(side_by_side.figure_rows([run.lesson for run in runs]))
     console.print(fitted_table(_heads("", runs), [outcomes, figures, _cells(brief, "dim")], console.width))
     if not has_room:
-        for each in runs:
-            console.print(Padding.indent(Text.assemble((f"{each.label}: ", "bold"), each.lesson.happened), 2))
+        for run in runs:
+            console.print(Padding.indent(Text.assemble((f"{run.label}: ", "bold"), run.lesson.happened), 2))
         console.print()
     if not differing and len(runs) > 1:
         console.print("  The runs had the same settings: any difference is due to chance.")
@@ -186,17 +194,19 @@ def _print_lessons(console: Console, runs: "Sequence[Judged]") -> None:
 
 
 def _heads(title: str, runs: "Sequence[Judged]") -> Cells:
-    return [Text(title), *(Text(each.label) for each in runs)]
+    return [Text(title), *(Text(run.label) for run in runs)]
 
 
 def _cells(rows: "Sequence[Row]", style: str = "") -> list[Cells]:
-    return [
-        [Text(row.name, style), *(Text(cell.text, HARM_STYLES[cell.harm] or style) for cell in row.cells)]
-        for row in rows
-    ]
+    table_rows: list[Cells] = []
+    for row in rows:
+        values = [Text(cell.text, HARM_STYLES[cell.harm] or style) for cell in row.cells]
+        table_rows.append([Text(row.name, style), *values])
+    return table_rows
 
 
 def _offer(console: Console, title: str, page: Path, open_page: bool | None) -> None:
+    """Prints the page's path, and opens the page as `open_page` demands (None: if there is a browser)."""
     console.print(Text.assemble(f"  {title}  ", (str(page), "bold")), soft_wrap=True)
     if browser_at_hand() if open_page is None else open_page:
         webbrowser.open(page.absolute().as_uri())

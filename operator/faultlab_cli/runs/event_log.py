@@ -36,7 +36,7 @@ _REDUNDANT: Final = {
 _CAMPAIGNING: Final = {"ElectionStarted", "LeaderLost", "RoleChanged"}
 _STARTING_PHASES: Final = {"Deploy", "Healthy"}
 _ROUTINE: Final = {"LoadStarted", "LoadFinished", "Measured"}
-"""The events that get no colour. Any other event without a style of its own may be a warning."""
+"""The events that get no colour. Any other event without a style of its own is shown as a warning."""
 
 
 class EventLog:
@@ -114,6 +114,7 @@ class _Editor:
             yield replace(event, message=message)
 
     def _member_message(self, event: RunEvent) -> str:
+        """Returns the text to print for a member's event, or an empty string to drop the event."""
         if event.term is not None:  # A member that is cut off campaigns several times a second.
             key = (event.subject, event.term, event.message)
             if key in self._said_in_term:
@@ -127,6 +128,7 @@ class _Editor:
         return "" if event.type in _CAMPAIGNING else event.message
 
     def _fault_message(self, event: RunEvent) -> str:
+        """Returns the text to print for a fault's event, with the fault's name replaced by a label."""
         name, effect = event.subject or "", facts_of(event, FaultEffect)
         if event.type == "Injected":
             self._onsets[name] = event
@@ -143,16 +145,17 @@ class _Editor:
             )
             return f"Healed: {undone}"
         message = event.message
-        # The longest first, because `demo-fault-1` is a part of `demo-fault-10`.
-        for known in sorted(self._fault_labels, key=len, reverse=True):
-            label = self._fault_labels[known]
-            if message.startswith(f"{known} "):
-                return message.replace(known, label, 1)
-            if f" {known}" in message:
-                return message.replace(f" {known}", f" {label.lower()}", 1)
+        # Try the longest name first, because `demo-fault-1` is a prefix of `demo-fault-10`.
+        for fault_name in sorted(self._fault_labels, key=len, reverse=True):
+            label = self._fault_labels[fault_name]
+            if message.startswith(f"{fault_name} "):
+                return message.replace(fault_name, label, 1)
+            if f" {fault_name}" in message:
+                return message.replace(f" {fault_name}", f" {label.lower()}", 1)
         return message
 
     def _load_message(self, event: RunEvent) -> str:
+        """Returns the text to print for any other event. Adjustments of the load are merged or dropped."""
         change = facts_of(event, LoadAdjustment)
         if change is None:
             return event.message
@@ -167,7 +170,7 @@ class _Editor:
         return event.message
 
     def _report_lowered_rate(self, event: RunEvent) -> Iterator[RunEvent]:
-        """The warm-up lowers the rate in several steps, which get one line when it ends."""
+        """Yields one event for all the steps in which the warm-up has lowered the rate, if there were any."""
         if self._lowered_rates is not None:
             old, new = map(number, self._lowered_rates)
             self._lowered_rates = None
@@ -180,4 +183,5 @@ def _list(members: Sequence[str]) -> str:
 
 
 def _are(members: Sequence[str]) -> str:
+    """Returns the members followed by `is` or `are`."""
     return f"{_list(members)} {'is' if len(members) == 1 else 'are'}"

@@ -16,13 +16,16 @@ NOTHING: Final = "·"
 UNKNOWN: Final = " "
 MARK: Final = "▲"
 NARROWEST: Final = 20
-"""Columns; in less nothing can be seen."""
+"""The number of columns below which a heat map is unreadable."""
 
 
 def print_heat(console: Console, heat: HeatMap) -> None:
-    """The rows of the first group; the report has all. Nothing where the terminal is too narrow."""
+    """Prints the rows of the heat map's first group; the report has all.
+
+    Prints nothing in a narrow terminal.
+    """
     rows = [row for row in heat.rows if row.group == heat.rows[0].group]
-    names = max((len(row.name) for row in rows), default=0)
+    name_width = max((len(row.name) for row in rows), default=0)
     levels = node_levels(heat)
     unit = (
         f"{HOTTEST} times the mean or more, {BLOCKS[0]} is even"
@@ -30,24 +33,24 @@ def print_heat(console: Console, heat: HeatMap) -> None:
         else f"{heat.greatest:,.0f} {heat.unit}"
     )
     columns = len(rows[0].values) if rows else 0
-    width = min(columns, console.width - names - 6)
+    width = min(columns, console.width - name_width - 6)
     if width < min(NARROWEST, columns) or not rows:
         return
-    ends = [columns * place // width for place in range(width + 1)]
+    boundaries = [columns * position // width for position in range(width + 1)]
     console.print(Text(f"  {heat.title}: {rows[0].group}, {BLOCKS[-1]} is {unit}", style="dim"))
     for row in rows:
         values, top = (levels[row.name], LEVELS) if row.name in levels else (row.values, heat.greatest)
-        blocks = "".join(_blocks(values, ends, top))
-        console.print(Text.assemble((f"  {row.name:>{names}}  ", "bold"), blocks), no_wrap=True)
-    marks = "".join(_marks(heat, ends)).rstrip()
+        blocks = "".join(_blocks(values, boundaries, top))
+        console.print(Text.assemble((f"  {row.name:>{name_width}}  ", "bold"), blocks), no_wrap=True)
+    marks = "".join(_marks(heat, boundaries)).rstrip()
     if marks:
-        console.print(Text(f"  {'':{names}}  {marks}"), no_wrap=True)
+        console.print(Text(f"  {'':{name_width}}  {marks}"), no_wrap=True)
         console.print(Text(f"  {MARK} the report lists the mitigator's decisions", style="dim"))
     console.print()
 
 
 def _blocks(values: Sequence[float | None], ends: Sequence[int], top: float) -> Iterator[str]:
-    """One for each stretch of columns, as high as the greatest of them."""
+    """Yields one block for each range of columns between two boundaries, as high as its greatest value."""
     for begin, end in pairwise(ends):
         known = [value for value in values[begin:end] if value is not None]
         if not known:

@@ -31,16 +31,22 @@ RESULTS: Final[dict[CheckState, str]] = {
     "unknown": "⚠️ unknown",
 }
 MAX_CELL: Final = 300
-"""Characters of what a check or a reason says; the report has it whole."""
+"""The length limit of a check's message or a reason. The report has the full text."""
 
 _ONLY_HERE: Final = frozenset({"localhost", "127.0.0.1", "::1"})
 _SPECIAL: Final = re.compile(r"([\\`*_\[\]<>|#~&$])")
 _LIST_MARKER: Final = re.compile(r"^(\d+(?=[.)])|(?=[-+]))(.)(?= )")
-"""Below a list item, an indented command would be a paragraph of Markdown instead of code."""
+"""Matches text that Markdown would take for a list item, so that it can be escaped.
+
+Below a list item, an indented command would be a paragraph instead of code.
+"""
 
 
 def of_verdict(verdict: VerdictDocument, folder: Path, page: str | None, environ: Mapping[str, str]) -> str:
-    """`folder` holds the run's files, `page` is the report's address in the cluster, where there is one."""
+    """Renders the job summary of a run with a verdict.
+
+    `folder` has the run's files. `page` is the report's URL in the cluster, if it has one.
+    """
     return "\n".join(
         [
             *_lines(upgraded(verdict), folder),
@@ -58,33 +64,33 @@ def of_failure(scenario: str, reason: str) -> str:
 
 
 def overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
-    """The table that stands above the summaries of several scenarios."""
+    """Renders the table that precedes the summaries of several scenarios."""
     lines = ["| scenario | verdict | what happened |", "|---|---|---|"]
     for name, verdict in verdicts.items():
         if verdict is None:
             lines.append(f"| {_text(name)} | {MARKS['unproven']} No verdict | |")
             continue
-        lesson = lesson_of(upgraded(verdict))
-        happened = _text(_shortened(lesson.happened))
-        lines.append(f"| {_text(name)} | {MARKS[lesson.tone]} {verdict.verdict} | {happened} |")
+        summary = lesson_of(upgraded(verdict))
+        happened = _text(_shortened(summary.happened))
+        lines.append(f"| {_text(name)} | {MARKS[summary.tone]} {verdict.verdict} | {happened} |")
     return "\n".join([*lines, "", ""])
 
 
 def _lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
-    lesson = lesson_of(verdict)
-    yield f"## {MARKS[lesson.tone]} {verdict.verdict}: {_text(lesson.title)}"
-    yield from ("", f"**{_text(lesson.happened)}**")
+    summary = lesson_of(verdict)
+    yield f"## {MARKS[summary.tone]} {verdict.verdict}: {_text(summary.title)}"
+    yield from ("", f"**{_text(summary.happened)}**")
     if reasons := [*verdict.reasons, *verdict.substitutions]:
         yield ""
         yield from (f"- {_text(_shortened(reason))}" for reason in reasons)
-    if explanation := _text(" ".join([lesson.cause, *lesson.remarks])):
+    if explanation := _text(" ".join([summary.cause, *summary.remarks])):
         yield from ("", explanation)
-    if lesson.why:
-        yield from ("", _text(lesson.why))
+    if summary.why:
+        yield from ("", _text(summary.why))
     if lead := format_quotes(read_quotes(folder, verdict)):
         yield from ("", "### Where to look", "", *(f"    {single_line(line)}" for line in lead))
-    yield from _remedies(lesson)
-    yield from _figures(lesson)
+    yield from _remedies(summary)
+    yield from _figures(summary)
     tested = f" Tested: {'; '.join(verdict.programs.values())}" if verdict.programs else ""
     yield from ("", _text(f"Scenario: {verdict.scenario}.{tested}"))
     if verdict.checks:
@@ -123,7 +129,7 @@ def _shortened(text: str) -> str:
 
 
 def _report(file: Path, page: str | None, environ: Mapping[str, str]) -> str:
-    """A link that others can follow, else where the file is."""
+    """Returns a link to the report that others can follow, or else the path of its file."""
     address = page if page and urlsplit(page).hostname not in _ONLY_HERE else _kept_by_ci(file, environ)
     if address:
         return f"[{REPORT_FILE}]({quote(address, safe=':/?#[]@&=+%,;')})"

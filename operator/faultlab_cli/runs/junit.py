@@ -1,7 +1,7 @@
-"""A run as JUnit XML, which every CI system reads: one test case for each thing that was expected.
+"""Renders a run as JUnit XML, which every CI system reads, with one test case for each expectation.
 
-What could not be decided is an `error` and no `skipped`, which counts as green: a run that proves nothing is
-no success.
+An undecided check is an `error` and not `skipped`, which would count as green: a run that proves nothing is
+not a success.
 """
 
 import re
@@ -27,7 +27,7 @@ COUNTS: Final = "the run counts"
 """The test case for run validity: the fault took effect, and there was enough load."""
 
 MAX_EVIDENCE: Final = 4000
-"""Characters of what proves a failure; verdict.json has it whole."""
+"""The length limit of a failure's evidence. verdict.json has all of it."""
 
 REQUESTS_SHOWN: Final = 20
 
@@ -43,7 +43,7 @@ _TYPES: Final = {"failure": "Fail", "error": "Inconclusive"}
 class _Case(NamedTuple):
     name: str
     outcome: Literal["failure", "error"] | None = None
-    """None: passed."""
+    """None if the test case passed."""
     message: str = ""
     details: str = ""
     """The text of a failure or an error, if it has more than the message."""
@@ -51,23 +51,23 @@ class _Case(NamedTuple):
 
 
 def of_verdict(verdict: VerdictDocument, folder: Path | None = None) -> bytes:
-    """The whole document. It quotes the lead in the run's `folder`, if there is one."""
+    """Renders the JUnit report of a run with a verdict. It quotes the lead in the run's `folder`, if any."""
     began, ended = (datetime.fromisoformat(text) for text in (verdict.started_at, verdict.ended_at))
     if verdict.world == SIMULATION:
-        began = ended  # It began in virtual time, and was judged in ours.
-    lesson = lesson_of(verdict)
+        began = ended  # The start is in virtual time, and the end in real time.
+    summary = lesson_of(verdict)
     lead = format_quotes(read_quotes(folder, verdict)) if folder else []
-    top = "\n".join([*_lesson_lines(verdict, lesson), *lead])
-    facts = {"verdict": verdict.verdict, "world": verdict.world, "seed": str(verdict.seed)}
-    facts |= {"title": lesson.title, "tone": lesson.tone, "happened": lesson.happened}
-    facts |= {f"figure.{figure.name}": f"{figure.value:.15g}" for figure in lesson.figures}
+    summary_text = "\n".join([*_lesson_lines(verdict, summary), *lead])
+    properties = {"verdict": verdict.verdict, "world": verdict.world, "seed": str(verdict.seed)}
+    properties |= {"title": summary.title, "tone": summary.tone, "happened": summary.happened}
+    properties |= {f"figure.{figure.name}": f"{figure.value:.15g}" for figure in summary.figures}
     return _document(
         verdict.scenario,
-        tuple(_cases(verdict, top)),
+        tuple(_cases(verdict, summary_text)),
         began=began,
         lasted_s=(ended - began).total_seconds(),
-        facts={**facts, **{f"version.{name}": each for name, each in verdict.versions.items()}},
-        system_out="\n".join([top, "", *verdict.story]),
+        facts={**properties, **{f"version.{name}": version for name, version in verdict.versions.items()}},
+        system_out="\n".join([summary_text, "", *verdict.story]),
     )
 
 
@@ -77,8 +77,10 @@ def of_failure(scenario: str, reason: str, now: datetime) -> bytes:
 
 
 def joined(documents: Sequence[bytes]) -> bytes:
-    """One document with the suites of all of these, and their totals."""
-    suites = [suite for document in documents for suite in ElementTree.fromstring(document)]
+    """Merges JUnit documents into one, with all their suites and the totals."""
+    suites: list[ElementTree.Element] = []
+    for document in documents:
+        suites.extend(ElementTree.fromstring(document))
     root = ElementTree.Element("testsuites", name="faultlab")
     for count in ("tests", "failures", "errors"):
         root.set(count, str(sum(int(suite.attrib[count]) for suite in suites)))
@@ -88,13 +90,11 @@ def joined(documents: Sequence[bytes]) -> bytes:
 
 
 def reasons_not_to_count(verdict: VerdictDocument) -> list[str]:
-    """Those of the verdict's reasons that are not about one of its checks."""
-    of_checks = {
-        sentence
-        for check in verdict.checks
-        for sentence in (f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}")
-    }
-    return [reason for reason in verdict.reasons if reason not in of_checks]
+    """Returns the verdict's reasons that are not about one of its checks."""
+    check_reasons: set[str] = set()
+    for check in verdict.checks:
+        check_reasons |= {f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}"}
+    return [reason for reason in verdict.reasons if reason not in check_reasons]
 
 
 def _lesson_lines(verdict: VerdictDocument, lesson: Lesson) -> Iterator[str]:
@@ -111,18 +111,21 @@ def _lesson_lines(verdict: VerdictDocument, lesson: Lesson) -> Iterator[str]:
 
 
 def _cases(verdict: VerdictDocument, top: str) -> Iterator[_Case]:
-    """Many CI systems show only the cases that are red, so these begin with `top`, the lesson."""
-    missing = reasons_not_to_count(verdict)
-    yield _Case(COUNTS, "error" if missing else None, "; ".join(missing), top)
-    named: Counter[str] = Counter()
+    """Yields the test cases.
+
+    Many CI systems show only the red ones, so those begin with the run's summary.
+    """
+    validity_reasons = reasons_not_to_count(verdict)
+    yield _Case(COUNTS, "error" if validity_reasons else None, "; ".join(validity_reasons), top)
+    name_counts: Counter[str] = Counter()
     for check in verdict.checks:
         outcome = _OUTCOMES.get(check.result)
-        named[check.name] += 1
-        # GitLab takes cases of one name for one case: a scenario may bound a measure twice.
-        name = check.name if named[check.name] == 1 else f"{check.name} ({named[check.name]})"
-        # The lesson has the messages of the checks that the verdict rests on.
-        is_in_top = any(check.message in reason for reason in verdict.reasons)
-        texts = (top, "" if is_in_top else check.message, _evidence(check)) if outcome else ()
+        name_counts[check.name] += 1
+        # GitLab merges cases with the same name, and a scenario may bound a measure twice.
+        name = check.name if name_counts[check.name] == 1 else f"{check.name} ({name_counts[check.name]})"
+        # The summary has the messages of the checks that the verdict rests on.
+        is_in_summary = any(check.message in reason for reason in verdict.reasons)
+        texts = (top, "" if is_in_summary else check.message, _evidence(check)) if outcome else ()
         details = "\n\n".join(filter(None, texts))
         yield _Case(name, outcome, check.message, details, check.time_ms)
 
@@ -131,7 +134,7 @@ def _evidence(check: CheckRecord) -> str:
     if check.evidence is None:
         return ""
     if tables := evidence_tables(check.evidence, REQUESTS_SHOWN):
-        lines = ([f"{each.title}:", *map(" | ".join, (each.heads, *each.rows))] for each in tables)
+        lines = ([f"{table.title}:", *map(" | ".join, (table.heads, *table.rows))] for table in tables)
         return "\n\n".join(map("\n".join, lines))
     text = msgspec.json.format(msgspec.json.encode(check.evidence), indent=2).decode()
     return text if len(text) <= MAX_EVIDENCE else f"{text[:MAX_EVIDENCE]}\n... (all of it is in verdict.json)"
@@ -154,20 +157,24 @@ def _document(
     }
     root = ElementTree.Element("testsuites", {"name": "faultlab", **counts})
     # The schema that CI systems share knows no time zones.
-    moment = began.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S")
-    about = {"name": scenario, **counts, "skipped": "0", "timestamp": moment}
-    suite = ElementTree.SubElement(root, "testsuite", {name: _clean(text) for name, text in about.items()})
+    timestamp = began.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S")
+    attributes = {"name": scenario, **counts, "skipped": "0", "timestamp": timestamp}
+    suite = ElementTree.SubElement(
+        root, "testsuite", {name: _clean(text) for name, text in attributes.items()}
+    )
     if facts:
         properties = ElementTree.SubElement(suite, "properties")
         for name, value in facts.items():
             ElementTree.SubElement(properties, "property", name=_clean(name), value=_clean(value))
     for case in cases:
-        named = {"classname": _clean(f"faultlab.{scenario}"), "name": _clean(case.name)}
-        element = ElementTree.SubElement(suite, "testcase", named, time=f"{case.time_ms / 1000:.3f}")
+        case_attributes = {"classname": _clean(f"faultlab.{scenario}"), "name": _clean(case.name)}
+        element = ElementTree.SubElement(
+            suite, "testcase", case_attributes, time=f"{case.time_ms / 1000:.3f}"
+        )
         if case.outcome is not None:
-            about = {"type": _TYPES[case.outcome], "message": _clean(case.message)}
-            found = ElementTree.SubElement(element, case.outcome, about)
-            found.text = _clean(case.details or case.message)
+            attributes = {"type": _TYPES[case.outcome], "message": _clean(case.message)}
+            outcome_element = ElementTree.SubElement(element, case.outcome, attributes)
+            outcome_element.text = _clean(case.details or case.message)
         elif case.message:
             ElementTree.SubElement(element, "system-out").text = _clean(case.message)
     if system_out:

@@ -8,6 +8,7 @@ import shlex
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from enum import IntEnum, auto
+from itertools import chain
 from typing import Final
 
 from rich.console import Console
@@ -41,9 +42,9 @@ from faultlab_operator.runs.lead import Quote, read_quotes
 MAX_LINES: Final = 20
 MAX_COLUMNS: Final = 100
 MAX_LEADING_CHECKS: Final = 3
-"""How many failed or undecided checks, or anomalies, get room for a long message before other things do."""
+"""How many failed or undecided checks, or anomalies, get room for a long message before anything else."""
 MAX_REASON_LINES: Final = 5
-"""A reason of up to so many lines is never cut."""
+"""A reason of up to this many lines is never cut."""
 LABEL_WIDTH: Final = 10
 CHECK_KINDS: Final[dict[CheckState, str]] = {
     "fail": "failed check",
@@ -56,6 +57,8 @@ CHECK_KINDS: Final[dict[CheckState, str]] = {
 
 
 class _Priority(IntEnum):
+    """The order in which paragraphs get room on the screen, the most important first."""
+
     REPORT = auto()
     FIRST_REASON = auto()
     FIRST_STEP = auto()
@@ -77,10 +80,10 @@ def print_last_screen(
 ) -> None:
     """Prints the end of a run. `next_steps` come before the advice that follows from the verdict.
 
-    With `verbose`, the whole story, the tables and the evidence replace the short account.
+    With `verbose`, the whole story, the tables and the evidence replace the short version.
     """
     verdict = upgraded(outcome.verdict)
-    lesson = lesson_of(verdict)
+    summary = lesson_of(verdict)
     # A pipe has no width of its own.
     width = min(console.width, MAX_COLUMNS) if console.is_terminal else MAX_COLUMNS
     lead = list(_format_lead(read_quotes(outcome.folder, verdict)))
@@ -88,18 +91,19 @@ def print_last_screen(
         print_verdict(console, verdict, outcome.folder, outcome.page)
         sections = [lead, [*_remedies(verdict, width), *_steps(next_steps)]]
     else:
-        sections = [list(_story(verdict, lesson)), list(_checks(verdict, width)), lead]
-        sections.append(_ending(outcome, verdict, lesson, next_steps, width))
-    for line in (*_lay_out(sections, console, width), verdict_line(verdict, lesson, width)):
+        sections = [list(_story(verdict, summary)), list(_checks(verdict, width)), lead]
+        sections.append(_ending(outcome, verdict, summary, next_steps, width))
+    for line in (*_lay_out(sections, console, width), verdict_line(verdict, summary, width)):
         console.print(line, soft_wrap=True)
 
 
 def _lay_out(sections: Sequence[Sequence[Paragraph]], console: Console, width: int) -> list[Text]:
     """Returns the lines above the verdict. A blank line precedes each section."""
     sections = [section for section in sections if section]
-    paragraphs = [paragraph for section in sections for paragraph in section]
+    paragraphs = list(chain.from_iterable(sections))
     height = MAX_LINES - 1 - len(sections)
     fitted = fit_paragraphs(paragraphs, console, width, height)
+    # If something is left out, one line is needed to say so.
     if any(paragraph.kind and paragraph not in fitted for paragraph in paragraphs):
         fitted = fit_paragraphs(paragraphs, console, width, height - 1)
     left_out = Counter(
@@ -110,8 +114,11 @@ def _lay_out(sections: Sequence[Sequence[Paragraph]], console: Console, width: i
     for section in sections:
         if section is sections[-1] and left_out:
             lines.append(_describe_left_out(left_out, width))
-        if shown := [line for paragraph in section for line in fitted.get(paragraph, ())]:
-            lines += [Text(), *shown]
+        section_lines: list[Text] = []
+        for paragraph in section:
+            section_lines.extend(fitted.get(paragraph, ()))
+        if section_lines:
+            lines += [Text(), *section_lines]
     return lines
 
 
@@ -159,7 +166,7 @@ def _checks(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
 
 
 def _shorten(check_name: str, width: int) -> Text:
-    """Cuts a long name in the middle, because its end says which part or endpoint was checked."""
+    """Cuts a long name in the middle, because its end says which component or endpoint was checked."""
     name = Text(single_line(check_name), "bold")
     if name.cell_len <= width:
         return name
@@ -176,7 +183,7 @@ def _check_priority(check: CheckRecord, position: int) -> _Priority:
 
 def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
     for position, quote in enumerate(quotes):
-        # With one line each, the details of a further quote cannot appear without it.
+        # With one line each, the details of a further quote cannot appear without the quote itself.
         priority, share = (_Priority.FURTHER_LEAD, 1) if position else (_Priority.LEAD, 2)
         yield Paragraph(_label(quote.label), quote.text, priority, "lead", share)
         for detail in quote.details:
@@ -186,13 +193,14 @@ def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
 def _ending(
     outcome: Outcome, verdict: VerdictDocument, lesson: Lesson, next_steps: Sequence[NextStep], width: int
 ) -> list[Paragraph]:
-    places = [Paragraph(_label("Report"), "", _Priority.REPORT, verbatim=str(outcome.folder / REPORT_FILE))]
+    """Returns the reasons, the advice and the links. They come first for an Inconclusive run, else last."""
+    links = [Paragraph(_label("Report"), "", _Priority.REPORT, verbatim=str(outcome.folder / REPORT_FILE))]
     if outcome.page:
-        places.insert(0, Paragraph(_label("Page"), "", _Priority.FURTHER_STEP, verbatim=outcome.page))
+        links.insert(0, Paragraph(_label("Page"), "", _Priority.FURTHER_STEP, verbatim=outcome.page))
     steps = _steps(next_steps, list(_advice(outcome, lesson)))
     if verdict.verdict == "Inconclusive":
-        return [*places, *_reasons(verdict), *_remedies(verdict, width), *steps]
-    return [*_reasons(verdict), *steps, *places]
+        return [*links, *_reasons(verdict), *_remedies(verdict, width), *steps]
+    return [*_reasons(verdict), *steps, *links]
 
 
 def _reasons(verdict: VerdictDocument) -> Iterator[Paragraph]:
@@ -210,7 +218,7 @@ def _reasons(verdict: VerdictDocument) -> Iterator[Paragraph]:
 
 
 def _reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
-    """A verdict's `reasons` also repeat each check that did not pass, which has a row of its own here."""
+    """Returns the verdict's reasons without those that only repeat a check or say how to try again."""
     repeats = set(_find_retry_advice(verdict))
     for check in verdict.checks:
         repeats |= {f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}"}

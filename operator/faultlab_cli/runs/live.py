@@ -1,4 +1,4 @@
-"""The live view of a run: what the operator serves, drawn as a panel for a terminal.
+"""Draws the operator's live view of a run as a panel for a terminal.
 
 The panel is redrawn in place, and the lines of `event_log` go above it, where they stay. Without a terminal
 (a pipe, CI) only those lines are printed.
@@ -23,7 +23,7 @@ from faultlab_operator.common.formatting import counted, format_progress, millis
 PHASES = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check")
 HANGING_MS = 1000
 STARTING = ("Pending", "Deploy", "Healthy")
-"""Phases in which a member that has never answered has not started yet."""
+"""Phases in which a member that has never responded is taken to be starting."""
 SPARKS = " ▁▂▃▄▅▆▇█"
 SPARK_SECONDS = 60
 EVENT_STYLES = {
@@ -42,7 +42,7 @@ ALARM_STYLE = "bold white on red"
 
 
 class LiveScreen:
-    """Holds what a redraw needs beyond the last view: recent throughput."""
+    """Renders the live panel, and keeps the recent throughput between redraws."""
 
     def __init__(self, title: str) -> None:
         self._title = escape_controls(mask_text(title))
@@ -50,7 +50,6 @@ class LiveScreen:
         self._second = -1
 
     def render(self, view: LiveView) -> RenderableType:
-        """The panel for the view."""
         self._remember(view)
         body = Group(
             _phases(view),
@@ -67,31 +66,40 @@ class LiveScreen:
 
 
 def print_title(console: Console, title: str) -> None:
-    """Says what a run is about, as it begins."""
+    """Prints the run's title, with secrets masked."""
     console.print(Text(single_line(mask_text(title)), style="bold"))
 
 
 def _phases(view: LiveView) -> RenderableType:
     line = Text()
-    shown = list(PHASES)
+    phases = list(PHASES)
     if view.phase == "Setup" or any(phase.name == "Setup" for phase in view.phases):  # Few runs have it.
-        shown.insert(shown.index("WarmUp"), "Setup")
-    reached = shown.index(view.phase) if view.phase in shown else (len(shown) if view.phase == "Done" else -1)
-    for number, phase in enumerate(shown):
+        phases.insert(phases.index("WarmUp"), "Setup")
+    if view.phase in phases:
+        current_index = phases.index(view.phase)
+    elif view.phase == "Done":
+        current_index = len(phases)
+    else:
+        current_index = -1
+    for number, phase in enumerate(phases):
         if number:
             line.append(" › ", style="dim")
-        line.append(
-            phase, style="bold reverse" if number == reached else "green" if number < reached else "dim"
-        )
+        if number == current_index:
+            style = "bold reverse"
+        elif number < current_index:
+            style = "green"
+        else:
+            style = "dim"
+        line.append(phase, style=style)
     total = max(view.expected_ms, 1)
-    spent = Text(format_progress(view.elapsed_ms, view.expected_ms), style="dim")
+    progress = Text(format_progress(view.elapsed_ms, view.expected_ms), style="dim")
     bar = Table.grid(padding=(0, 2))
-    bar.add_row(ProgressBar(total=total, completed=min(view.elapsed_ms, total), width=50), spent)
+    bar.add_row(ProgressBar(total=total, completed=min(view.elapsed_ms, total), width=50), progress)
     return Group(line, bar)
 
 
 def _pods(view: LiveView) -> RenderableType:
-    """A service's members have no roles, terms or logs."""
+    """Renders the table of a service's members, which have no roles, terms or logs."""
     table = Table("POD", "STATE", box=None, pad_edge=False, header_style="dim")
     for member in view.members:
         if member.reachable and member.status is not None:
@@ -107,16 +115,16 @@ def _pods(view: LiveView) -> RenderableType:
 def _members(view: LiveView) -> RenderableType:
     if view.of_requests:
         return _pods(view)
-    known = [member.status for member in view.members if member.status is not None]
-    numbers = {
-        "TERM": any(status.term is not None for status in known),
-        "APPLIED": any(status.applied_index is not None for status in known),
+    statuses = [member.status for member in view.members if member.status is not None]
+    has_column = {
+        "TERM": any(status.term is not None for status in statuses),
+        "APPLIED": any(status.applied_index is not None for status in statuses),
     }
     table = Table(box=None, pad_edge=False, header_style="dim")
     table.add_column("MEMBER")
     table.add_column("ROLE", min_width=12)
-    for head, is_known in numbers.items():
-        if is_known or not known:
+    for head, is_known in has_column.items():
+        if is_known or not statuses:
             table.add_column(head, justify="right", min_width=7 if head == "APPLIED" else None)
     for member in view.members:
         status = member.status
@@ -124,7 +132,7 @@ def _members(view: LiveView) -> RenderableType:
             starting = member.reachable or view.phase in STARTING
             table.add_row(member.name, Text("starting", "dim") if starting else Text("unreachable", "red"))
             continue
-        values = zip(numbers.values(), (status.term, status.applied_index), strict=True)
+        values = zip(has_column.values(), (status.term, status.applied_index), strict=True)
         cells = ["" if value is None else str(value) for is_known, value in values if is_known]
         table.add_row(member.name, _role(status) if member.reachable else Text("unreachable", "red"), *cells)
     if not view.members:
@@ -133,7 +141,12 @@ def _members(view: LiveView) -> RenderableType:
 
 
 def _role(status: MemberStatus) -> Text:
-    style = "bold green" if status.leads else "cyan" if status.ready else "yellow"
+    if status.leads:
+        style = "bold green"
+    elif status.ready:
+        style = "cyan"
+    else:
+        style = "yellow"
     role = Text(status.role or "member", style)
     if not status.ready:
         lacks_leader = status.leader is None and status.term is not None
@@ -177,14 +190,14 @@ def _cuts(edges: tuple[CutEdge, ...]) -> RenderableType:
     if not edges:
         return Text("network intact", style="dim")
     cut = {(edge.source, edge.target) for edge in edges}
-    both = sorted({(min(e), max(e)) for e in cut if (e[1], e[0]) in cut})
-    one_way = sorted(e for e in cut if (e[1], e[0]) not in cut)
+    two_way = sorted({(min(a, b), max(a, b)) for a, b in cut if (b, a) in cut})
+    one_way = sorted((source, target) for source, target in cut if (target, source) not in cut)
     text = Text(f"{len(cut)} edges cut\n", style="bold magenta")
-    parts = [f"{a} ╳ {b}" for a, b in both] + [f"{a} ╳→ {b}" for a, b in one_way]
-    for start in range(0, min(len(parts), 12), 3):
-        text.append("   ".join(parts[start : start + 3]) + "\n", style="magenta")
-    if len(parts) > 12:
-        text.append(f"and {len(parts) - 12} more", style="magenta")
+    labels = [f"{a} ╳ {b}" for a, b in two_way] + [f"{a} ╳→ {b}" for a, b in one_way]
+    for start in range(0, min(len(labels), 12), 3):
+        text.append("   ".join(labels[start : start + 3]) + "\n", style="magenta")
+    if len(labels) > 12:
+        text.append(f"and {len(labels) - 12} more", style="magenta")
     return text
 
 

@@ -31,9 +31,10 @@ def with_locustfile(
     exclude: Sequence[str] = (),
     tell: Callable[[str], object] = lambda _: None,
 ) -> dict[str, Any]:
-    """The scenario with this file as its load's locustfile. Its other fields, such as `env`, stay and win.
+    """Returns the scenario with this file as its load's locustfile, together with the files that it needs.
 
-    `tell` gets the lines that say what is sent. Raises CliError for a file that cannot run.
+    The locustfile's other fields, such as `env`, are kept and take precedence. `notify` receives the lines
+    that say what is sent. Raises CliError for a file that cannot run.
     """
     spec = scenario.get("spec") or {}
     load = spec.get("load")
@@ -42,28 +43,30 @@ def with_locustfile(
             "--locustfile needs a scenario with a load: write spec.load: {system: {kind: ExistingSystem, "
             "name: NAME}}"
         )
-    own = {key: value for key, value in _mapping(load.get("locustfile")).items() if key not in _REPLACED}
+    locustfile = {
+        key: value for key, value in _mapping(load.get("locustfile")).items() if key not in _REPLACED
+    }
     if os.path.isdir(file):
         file /= DEFAULT_KEY
     text = _read(file, "--locustfile", "a user class such as `class Visitor(HttpUser)` with a @task")
     cwd, file = Path.cwd(), Path(os.path.realpath(file.parent)) / file.name
-    parcel = Parcel(file, cwd, include, exclude)
-    settings = settings_for(file, cwd, parcel.is_excluded)
-    env = settings.env | _mapping(own.get("env"))
-    values = settings.below(_mapping(own.get("settings")))
+    bundle = Parcel(file, cwd, include, exclude)
+    settings = settings_for(file, cwd, bundle.is_excluded)
+    env = settings.env | _mapping(locustfile.get("env"))
+    values = settings.below(_mapping(locustfile.get("settings")))
     fields: dict[str, Any] = {"inline": text}
     if file.is_file():  # A pipe has no folder, and is empty by now.
         texts = {name: str(value) for name, value in env.items()}
-        search = Search(file, cwd, texts, parcel.may_send)
-        found = search.run([*texts.values(), *map(str, values.values())], parcel.included)
-        parcel.fill(found)
+        search = Search(file, cwd, texts, bundle.may_send)
+        found = search.run([*texts.values(), *map(str, values.values())], bundle.included)
+        bundle.fill(found)
         settings.note_variables(found.variables)
-        fields = _fields(file, text, parcel, found, env)
+        fields = _fields(file, text, bundle, found, env)
     fields = {"env": env, "settings": values, **fields}
-    for line in _report(file, parcel, settings, {*env, *_secret_variables(own)}):
+    for line in _report(file, bundle, settings, {*env, *_secret_variables(locustfile)}):
         tell(line)
-    own |= {name: value for name, value in fields.items() if value}
-    return {**scenario, "spec": {**spec, "load": {**load, "locustfile": own}}}
+    locustfile |= {name: value for name, value in fields.items() if value}
+    return {**scenario, "spec": {**spec, "load": {**load, "locustfile": locustfile}}}
 
 
 def with_client(
@@ -74,7 +77,9 @@ def with_client(
     exclude: Sequence[str] = (),
     tell: Callable[[str], object] = lambda _: None,
 ) -> dict[str, Any]:
-    """Like `with_locustfile`, for a store's client. Locust's settings do not concern it."""
+    """Returns the scenario with this file as its load's client, like `with_locustfile` but without Locust's
+    settings.
+    """
     spec = scenario.get("spec") or {}
     load = spec.get("load")
     if not isinstance(load, dict) or not load.get("workload"):
@@ -82,34 +87,35 @@ def with_client(
             "--client needs a scenario whose load has a workload: write spec.load.workload with one of "
             f"{', '.join(CLIENT_WORKLOADS)}. `faultlab client new WORKLOAD` writes an example"
         )
-    own = {key: value for key, value in _mapping(load.get("client")).items() if key not in _REPLACED}
+    client = {key: value for key, value in _mapping(load.get("client")).items() if key not in _REPLACED}
     if os.path.isdir(file):
         file /= DEFAULT_FILE
     text = _read(file, "--client", "`class Client` with the workload's methods")
     cwd, file = Path.cwd(), Path(os.path.realpath(file.parent)) / file.name
-    parcel, settings, env = Parcel(file, cwd, include, exclude), Settings(), _mapping(own.get("env"))
+    bundle, settings, env = Parcel(file, cwd, include, exclude), Settings(), _mapping(client.get("env"))
     fields: dict[str, Any] = {"inline": text}
     if file.is_file():
         texts = {name: str(value) for name, value in env.items()}
-        found = Search(file, cwd, texts, parcel.may_send).run(list(texts.values()), parcel.included)
-        parcel.fill(found)
+        found = Search(file, cwd, texts, bundle.may_send).run(list(texts.values()), bundle.included)
+        bundle.fill(found)
         settings.note_variables(found.variables)
-        fields = _fields(file, text, parcel, found, env, DEFAULT_FILE)
+        fields = _fields(file, text, bundle, found, env, DEFAULT_FILE)
         del fields["leftBehind"]
         if file.name != DEFAULT_FILE:
             fields.setdefault("path", file.name)  # Errors name the file.
-    for line in _report(file, parcel, settings, {*env, *_secret_variables(own)}, "client"):
+    for line in _report(file, bundle, settings, {*env, *_secret_variables(client)}, "client"):
         tell(line)
-    own |= {name: value for name, value in fields.items() if value}
-    return {**scenario, "spec": {**spec, "load": {**load, "client": own}}}
+    client |= {name: value for name, value in fields.items() if value}
+    return {**scenario, "spec": {**spec, "load": {**load, "client": client}}}
 
 
 def _mapping(value: Any) -> dict[str, Any]:
-    """What else is written there, the API server refuses later."""
+    """Returns the value if it is a dict, or else an empty dict. The API server refuses other values later."""
     return value if isinstance(value, dict) else {}
 
 
 def _read(file: Path, option: str, wanted: str) -> str:
+    """Returns the text of a Python file. Raises CliError if it is unreadable, too large, invalid or empty."""
     try:
         with file.open("rb") as stream:
             data = stream.read(MOST_UNPACKED_BYTES + 1)
@@ -133,7 +139,9 @@ def _read(file: Path, option: str, wanted: str) -> str:
 def _fields(
     file: Path, text: str, parcel: Parcel, found: Found, env: dict[str, Any], default_name: str = DEFAULT_KEY
 ) -> dict[str, Any]:
-    """Lays the files out as they are on this machine, below the deepest folder that has them all."""
+    """Returns the load's fields with the files, laid out as on this machine below their deepest common
+    folder.
+    """
     is_inline = len(text.encode()) <= LONGEST_INLINE
     if is_inline and len(parcel.contents) == 1:
         return {"inline": text, "leftBehind": left_behind(parcel, found, file, Path.cwd(), file.parent)}
@@ -147,15 +155,20 @@ def _fields(
         fields["path"] = str(file.relative_to(root))
     if working_directory != root:
         fields["workingDirectory"] = str(working_directory.relative_to(root))
-    if further := [each for each in found.import_folders if each not in (file.parent, working_directory)]:
+    if import_folders := [
+        folder for folder in found.import_folders if folder not in (file.parent, working_directory)
+    ]:
         entries = str(env.get("PYTHONPATH", "")).split(":")
-        entries += [os.path.relpath(folder, working_directory) for folder in further]
+        entries += [os.path.relpath(folder, working_directory) for folder in import_folders]
         fields["env"] = env | {"PYTHONPATH": ":".join(dict.fromkeys(filter(None, entries)))}
     return fields
 
 
 def _secret_variables(locustfile: dict[str, Any]) -> list[str]:
-    """The variables that `secrets` names. The keys of a whole Secret are known only in the cluster."""
+    """Returns the variables that `secrets` names.
+
+    The keys of a whole Secret are known only in the cluster.
+    """
     sources = locustfile.get("secrets")
     entries = map(_mapping, sources if isinstance(sources, list) else ())
     return [str(entry.get("variable") or entry["key"]) for entry in entries if "key" in entry]
@@ -164,6 +177,10 @@ def _secret_variables(locustfile: dict[str, Any]) -> list[str]:
 def _report(
     file: Path, parcel: Parcel, settings: Settings, supplied: set[str], field: str = "locustfile"
 ) -> Iterator[str]:
+    """Yields the lines that say what is sent and what is not.
+
+    `supplied` are the variables that the load gets.
+    """
     sent = [parcel.shown(path) for path in (file, *sorted(parcel.contents.keys() - {file}))]
     size = f" ({byte_size(sum(map(len, parcel.contents.values())))})" if parcel.contents else ""
     yield f"Sending {counted(len(sent), 'file')}{size}: {_listed(sent)}"
@@ -172,7 +189,8 @@ def _report(
         yield f"Sending settings from {', '.join(sources)}: {_listed([*settings.values, *settings.env])}"
     if parcel.not_sent:
         reasons = [
-            f"{parcel.shown(path)} ({REASON_WORDS[why]})" for path, why in sorted(parcel.not_sent.items())
+            f"{parcel.shown(path)} ({REASON_WORDS[reason]})"
+            for path, reason in sorted(parcel.not_sent.items())
         ]
         yield f"Not sent: {_listed(reasons)}. If the load needs one, name it with --include FILE"
     if variables := [name for name in settings.other_variables if name not in supplied]:

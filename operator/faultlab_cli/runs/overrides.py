@@ -1,4 +1,4 @@
-"""`--set FIELD=VALUE`: overrides fields of a scenario with values that nobody has checked yet."""
+"""`--set FIELD=VALUE`: overrides fields of a scenario with values that are not yet validated."""
 
 from collections.abc import Sequence
 
@@ -9,7 +9,7 @@ from faultlab_operator import overrides
 
 
 def vary(scenario: Document, settings: Sequence[str]) -> Document:
-    """The scenario with each `FIELD=VALUE` in its place. Raises CliError where one does not fit."""
+    """Returns the scenario with each `FIELD=VALUE` applied. Raises CliError if one does not fit."""
     try:
         return overrides.vary(
             scenario, settings, lambda varied, source: check_fields(varied, SCENARIO_FIELDS, source)

@@ -1,7 +1,7 @@
-"""`faultlab report`: the runs that the lab keeps, and the files of one of them.
+"""`faultlab report`: lists the runs that the lab keeps, and fetches the files of one of them.
 
-The operator's artifact store outlives the Scenario and its namespace, so what `kubectl apply` alone
-ran can be read here afterwards.
+The operator's artifact store outlives the Scenario and its namespace, so a run that was started with `kubectl
+apply` can be read here afterwards.
 """
 
 import contextlib
@@ -29,14 +29,14 @@ from faultlab_cli.terminal.documents import Output, show
 from faultlab_operator.common.formatting import byte_size, milliseconds
 
 SHORT_UID = 8
-"""Characters of a uid that are shown; a beginning of any length that is of one run only will do."""
+"""How many characters of a uid are shown. Any unique prefix selects a run."""
 NO_VERDICT = 2
 
 
 def list_runs(
     operator: OperatorPod, console: Console, namespace: str | None, output: Output = Output.table
 ) -> None:
-    """Prints the runs that the lab keeps, oldest first; of all namespaces, if None is named."""
+    """Prints the runs that the lab keeps, oldest first. The namespace None means all namespaces."""
     runs = _runs(operator, namespace=namespace)
     if output is not Output.table:
         show(RunList(tuple(runs)), output)
@@ -64,12 +64,13 @@ def fetch(
     skip_refused: bool = True,
     verbose: bool = False,
 ) -> int:
-    """Fetches the files of a run (default: the last of this name that is over), prints its verdict and
-    opens its report, where there is a browser (`open_page` None) or in any case (True).
+    """Fetches the files of a run, prints its verdict, and returns the verdict's exit code (2 without one).
 
-    `page_of` returns the URL of a run's report by uid, for `papers`. With `compare_with` (see `_earlier`)
-    both runs are shown side by side. Returns the verdict's exit code (2 where there is none). `skip_refused`
-    passes over attempts that were refused before they started. Raises CliError if there is no such run.
+    The run is the one with this `uid`, by default the last finished run of the scenario `name`. Its report is
+    opened if `open_page` is True, or if it is None and there is a browser. `get_report_url` returns the URL
+    of a run's report by uid, for `ci_reports`. With `compare_with` (see `_fetch_earlier_run`) both runs are
+    shown side by side. `skip_refused` skips attempts that were refused before they started. Raises CliError
+    if there is no such run.
     """
     runs = _runs(operator, namespace=namespace, name=name)
     run = _choose(runs, name, namespace, uid, operator.options)
@@ -104,6 +105,7 @@ def _was_refused(run: RunSummary) -> bool:
 
 
 def _last_started(runs: Sequence[RunSummary], latest: RunSummary, console: Console) -> RunSummary:
+    """Returns `latest`, or the last run that really started if `latest` was refused."""
     started = [run for run in runs if run.ended_at is not None and not _was_refused(run)]
     if not started or not _was_refused(latest):
         return latest
@@ -121,23 +123,25 @@ def _folder(run: RunSummary) -> Path:
 
 
 def _earlier(operator: OperatorPod, runs: Sequence[RunSummary], run: RunSummary, wanted: str) -> Path:
-    """The folder of the run to compare with, its files fetched: `last` is the one before, others are named by
-    their uid or its beginning, or by a folder. Raises CliError where there is none."""
+    """Fetches the run to compare with, and returns its folder. Raises CliError if there is none.
+
+    `reference` is `last` for the previous run, a prefix of a uid, or a folder.
+    """
     if Path(wanted).is_dir():
         return comparison.earlier_run(wanted, run.name)
-    judged = [each for each in runs if VERDICT_FILE in each.files and each.uid != run.uid]
+    judged = [other for other in runs if VERDICT_FILE in other.files and other.uid != run.uid]
     if wanted == comparison.LAST:
-        found = [each for each in judged if each.started_at < run.started_at][-1:]
+        matches = [other for other in judged if other.started_at < run.started_at][-1:]
     else:
-        found = [each for each in judged if each.uid.startswith(wanted)]
-    if len(found) != 1:
-        known = ", ".join(each.uid for each in judged) or "none"
+        matches = [other for other in judged if other.uid.startswith(wanted)]
+    if len(matches) != 1:
+        known = ", ".join(other.uid for other in judged) or "none"
         raise CliError(
             f"--compare {wanted} does not match exactly one other run of {run.namespace}/{run.name}; "
             f"runs with a verdict: {known}. You can also give a run's folder"
         )
-    folder = _folder(found[0])
-    artifacts.fetch(operator, f"/v1/runs/{found[0].uid}", found[0].files, folder)
+    folder = _folder(matches[0])
+    artifacts.fetch(operator, f"/v1/runs/{matches[0].uid}", matches[0].files, folder)
     return folder
 
 
@@ -157,9 +161,9 @@ def _open(page: Path, console: Console) -> None:
 
 def _runs(operator: OperatorPod, **chosen: str | None) -> Sequence[RunSummary]:
     query = urlencode({key: value for key, value in chosen.items() if value})
-    answer = operator.get("/v1/runs" + (f"?{query}" if query else ""))
+    response = operator.get("/v1/runs" + (f"?{query}" if query else ""))
     try:
-        return msgspec.json.decode(answer.content, type=RunList).runs
+        return msgspec.json.decode(response.content, type=RunList).runs
     except msgspec.DecodeError as error:
         raise CliError(
             f"cannot read the operator's list of runs ({error}): is it running another version of Faultlab?"
@@ -169,29 +173,32 @@ def _runs(operator: OperatorPod, **chosen: str | None) -> Sequence[RunSummary]:
 def _choose(
     runs: Sequence[RunSummary], name: str, namespace: str, uid: str | None, options: str
 ) -> RunSummary:
-    """`options` are those of commands that mean the same cluster."""
+    """Returns the finished run with this uid prefix, by default the last one. Raises CliError.
+
+    `options` select the same cluster in the commands that an error suggests.
+    """
     if not runs:
         raise CliError(
             f"the lab has no stored run of {namespace}/{name}; `faultlab report{options}` lists those it has "
             "(the oldest are removed)"
         )
     if uid:
-        found = [run for run in runs if run.uid.startswith(uid)]
-        if len(found) != 1:
+        matches = [run for run in runs if run.uid.startswith(uid)]
+        if len(matches) != 1:
             known = ", ".join(run.uid for run in runs)
-            what = "matches several runs" if found else "matches no run"
-            raise CliError(f"--run {uid} {what} of {namespace}/{name}; there are {known}")
-        chosen = found[0]
+            problem = "matches several runs" if matches else "matches no run"
+            raise CliError(f"--run {uid} {problem} of {namespace}/{name}; there are {known}")
+        chosen = matches[0]
         if chosen.ended_at is None:
             raise CliError(f"run {chosen.uid} of {namespace}/{name} is under way (phase {chosen.phase})")
         return chosen
-    over = [run for run in runs if run.ended_at is not None]
-    if not over:
+    finished = [run for run in runs if run.ended_at is not None]
+    if not finished:
         raise CliError(
             f"the run of {namespace}/{name} is under way (phase {runs[-1].phase}); "
             f"`faultlab get scenario {name} -n {namespace}{options}` shows when it is Done"
         )
-    return over[-1]
+    return finished[-1]
 
 
 def _row(run: RunSummary) -> list[str]:

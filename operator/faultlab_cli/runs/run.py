@@ -1,4 +1,4 @@
-"""`faultlab run SCENARIO`: applies it, shows it live, fetches what it leaves, exits with its verdict."""
+"""`faultlab run SCENARIO`: applies the scenario, shows it live, and fetches its files and its verdict."""
 
 # Imports inside functions are deferred to keep start-up fast.
 
@@ -35,9 +35,9 @@ from faultlab_operator.common.masking import Secrets
 
 POLL_S = 0.25
 OPERATOR_SILENCE_LIMIT_S = 60.0
-"""The operator may be restarted under us; longer than this and the run is given up."""
+"""How long the operator may be silent, as during a restart, before the run is given up."""
 SILENCE_NOTICE_S = 2.0
-"""A shorter silence is not worth a line."""
+"""The operator's silence is only reported once it has lasted this long."""
 GRACE_S = 90.0
 """Time added to the scenario's timeout for deploying, checking and fetching."""
 CHILDREN_TIMEOUT_S = 60.0
@@ -45,15 +45,17 @@ SCENARIOS = "/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/scenarios"
 
 
 def namespace_for(scenario: Document, given: str | None, default: str) -> str:
-    """Selects the run's namespace: as given, else as its manifest says, else the default. Raises CliError
-    where the first two differ, as kubectl does."""
-    own = scenario["metadata"].get("namespace")
-    if given and own and given != own:
+    """Returns the run's namespace: the requested one, else the manifest's, else the default.
+
+    Raises CliError if the first two differ, as kubectl does.
+    """
+    manifest_namespace = scenario["metadata"].get("namespace")
+    if given and manifest_namespace and given != manifest_namespace:
         raise CliError(
-            f"the scenario is for namespace {own} by its own metadata.namespace, not for {given}: "
-            "remove either -n or metadata.namespace"
+            f"the scenario is for namespace {manifest_namespace} by its own metadata.namespace, "
+            f"not for {given}: remove either -n or metadata.namespace"
         )
-    return check_name(str(given or own or default))
+    return check_name(str(given or manifest_namespace or default))
 
 
 class RunningScenario:
@@ -69,7 +71,9 @@ class RunningScenario:
         *,
         open_page: bool | None = False,
     ) -> None:
-        """`open_page`: None opens the lab's page where nobody can have it open, and there is a screen."""
+        """If `open_page` is None, the lab's page is opened if the cluster is temporary and there is a
+        browser.
+        """
         self._open_page = open_page
         self._kube = kube
         self._operator = operator
@@ -84,11 +88,14 @@ class RunningScenario:
 
     @property
     def _named(self) -> str:
-        """Formats the scenario as an argument for other commands."""
+        """The arguments that name this scenario in other commands."""
         return f"{self.name} -n {self._namespace}{self._kube.options}"
 
     def start(self) -> None:
-        """Creates the scenario, replacing a finished one; raises CliError where one is under way."""
+        """Creates the scenario, and replaces a finished one.
+
+        Raises CliError if one of this name is running.
+        """
         prepare(self._kube, self._operator, self._namespace, self._notify)
         page = page_of(self._operator)
         if page is not None:
@@ -113,11 +120,11 @@ class RunningScenario:
         # Set before the reply, so that interrupting the request also deletes the scenario.
         self._created = True
         try:
-            answer = self._kube.request("POST", self._collection, params=STRICT, json=document).json()
+            created = self._kube.request("POST", self._collection, params=STRICT, json=document).json()
         except ApiError as error:  # A refusal quotes the value that is wrong.
             error.args = (Secrets(document).masker.mask(str(error)),)
             raise
-        self._uid = answer["metadata"]["uid"]
+        self._uid = created["metadata"]["uid"]
 
     def _is_to_open(self) -> bool:
         if self._open_page is not None:
@@ -143,24 +150,28 @@ class RunningScenario:
         return view
 
     def _views(self) -> Iterator[LiveView]:
+        """Yields the live view until the run is Done.
+
+        Raises CliError on a timeout, or if the scenario is gone.
+        """
         deadline = time.monotonic() + _timeout_s(self._scenario) + GRACE_S
-        silence = _Silence(self._notify)
-        after = 0
+        outage = _Silence(self._notify)
+        last_event_id = 0
         while time.monotonic() < deadline:
             try:
-                view = self._poll(after)
+                view = self._poll(last_event_id)
             except (OperatorAway, Unreachable, ApiError) as error:
                 if isinstance(error, ApiError) and error.http_status != 404:
                     raise
                 self._check_still_there()
-                if silence.lasts_too_long(str(error)):
+                if outage.lasts_too_long(str(error)):
                     raise CliError(
                         f"the operator has not answered for {OPERATOR_SILENCE_LIMIT_S:.0f} s "
                         f"({error}); {self._left_behind()}"
                     ) from error
             else:
-                silence.ends()
-                after = max([after, *(event.id for event in view.events)])
+                outage.ends()
+                last_event_id = max([last_event_id, *(event.id for event in view.events)])
                 yield view
                 if view.phase == "Done":
                     return
@@ -172,17 +183,19 @@ class RunningScenario:
 
     def _poll(self, after: int) -> LiveView:
         path = f"/v1/namespaces/{self._namespace}/scenarios/{self.name}/live?after={after}"
-        answer = self._operator.get(path)
+        response = self._operator.get(path)
         try:
-            return msgspec.json.decode(answer.content, type=LiveView)
+            return msgspec.json.decode(response.content, type=LiveView)
         except msgspec.DecodeError as error:
             raise CliError(
                 f"cannot read the operator's answer ({error}): is it running another version of Faultlab?"
             ) from error
 
     def _check_still_there(self) -> None:
-        """Raises CliError where the scenario is gone or another one, or its whole cluster has ended; one that
-        merely says nothing proves nothing."""
+        """Raises CliError if the scenario was deleted or replaced, or its whole cluster has ended.
+
+        A cluster that merely does not respond raises nothing.
+        """
         try:
             found = self._kube.find(self._path)
         except (ApiError, Unreachable) as error:
@@ -195,18 +208,18 @@ class RunningScenario:
             raise CliError(f"scenario {self._namespace}/{self.name} was deleted while it ran")
 
     def _left_behind(self) -> str:
-        where = self._named
+        arguments = self._named
         return (
-            f"the scenario is still there: `faultlab get scenario {where}` shows it, "
-            f"`faultlab report {where}` fetches its files once it is Done, "
-            f"`faultlab delete scenario {where}` ends it"
+            f"the scenario is still there: `faultlab get scenario {arguments}` shows it, "
+            f"`faultlab report {arguments}` fetches its files once it is Done, "
+            f"`faultlab delete scenario {arguments}` ends it"
         )
 
     def fetch(self, view: LiveView, out: Path) -> VerdictDocument:
-        """Downloads the files into `out` (made) and returns the verdict; raises CliError without one."""
+        """Downloads the run's files into `out`, and returns the verdict. Raises CliError if there is none."""
         if _never_began(view):
-            why = map(with_fields, view.reasons)
-            raise CliError("\n  ".join(["the scenario cannot run, and nothing was created:", *why]))
+            problems = map(with_fields, view.reasons)
+            raise CliError("\n  ".join(["the scenario cannot run, and nothing was created:", *problems]))
         artifacts.fetch(self._operator, f"/v1/runs/{self._uid}", view.artifacts, out)
         verdict = artifacts.verdict_in(out)
         if verdict is None:
@@ -223,13 +236,13 @@ class RunningScenario:
         return None
 
     def abandon(self) -> None:
-        """Deletes the scenario; what belongs to it goes with it, and the operator heals its faults."""
+        """Deletes the scenario with everything that it owns. The operator heals its faults."""
         if not self._created:
             self._notify("Interrupted before the scenario was created.")
             return
-        where = f"{self._namespace}/{self.name}"
+        full_name = f"{self._namespace}/{self.name}"
         self._notify(
-            f"Interrupted: deleting scenario {where}; this heals its faults and removes its systems."
+            f"Interrupted: deleting scenario {full_name}; this heals its faults and removes its systems."
         )
         try:
             self._kube.delete(self._path, wait_s=3)
@@ -237,14 +250,17 @@ class RunningScenario:
             self._notify(f"It could not be deleted: {error}")
             self._notify(f"Do it by hand: faultlab delete scenario {self._named}")
         else:
-            self._notify(f"Scenario {where} is deleted.")
+            self._notify(f"Scenario {full_name} is deleted.")
 
     def _notify(self, text: str) -> None:
         self._console.print(Text(text, style="yellow"), soft_wrap=not self._console.is_terminal)
 
     def _await_children_gone(self, uid: str) -> None:
-        """The systems of the finished run with this uid may still be going; the new one's must not meet them.
-        What was never that run's is the operator's to speak of."""
+        """Waits until the systems of the finished run with this uid are gone, so the new run's do not meet
+        them.
+
+        Objects of the same name that the finished run never owned are left for the operator to report.
+        """
         systems = (self._scenario.get("spec") or {}).get("systems") or []
         paths = [
             self._kube.resource_of({"apiVersion": self._scenario["apiVersion"], **system}).path(
@@ -268,13 +284,13 @@ class RunningScenario:
 
     def _pods_of(self, systems: list[dict[str, Any]]) -> bool:
         """Whether pods are left, of these systems or of the scenario's own StatefulSets and Deployments."""
-        wanted = {(system["kind"], system["metadata"]["name"]) for system in systems}
+        system_keys = {(system["kind"], system["metadata"]["name"]) for system in systems}
         path = f"/api/v1/namespaces/{self._namespace}/pods"
         if self._kube.items(path, params={"labelSelector": f"{SCENARIO}={self.name}"}):
             return True
         pods = self._kube.items(path, params={"labelSelector": SYSTEM_NAME})
-        labels = [pod["metadata"]["labels"] for pod in pods]
-        return any((each.get(SYSTEM_KIND), each.get(SYSTEM_NAME)) in wanted for each in labels)
+        pod_labels = [pod["metadata"]["labels"] for pod in pods]
+        return any((labels.get(SYSTEM_KIND), labels.get(SYSTEM_NAME)) in system_keys for labels in pod_labels)
 
 
 def _never_began(view: LiveView) -> bool:
@@ -296,6 +312,7 @@ class _Silence:
         self._last_contact = time.monotonic()
 
     def lasts_too_long(self, cause: str) -> bool:
+        """Reports the outage's cause if needed, and returns whether the outage has exceeded the limit."""
         silent_s = time.monotonic() - self._last_contact
         if silent_s > SILENCE_NOTICE_S and cause != self._reported_cause:
             self._notify(f"Waiting: {cause}")
@@ -320,21 +337,21 @@ def run_scenario(
     papers: ci.Papers = ci.NONE,
     open_page: bool | None = False,
 ) -> Outcome:
-    """Runs the scenario and writes its files. On Ctrl-C the scenario is deleted before it propagates."""
+    """Runs the scenario and writes its files. On Ctrl-C, deletes the scenario and then re-raises."""
     operator = operator or OperatorPod(kube)
     run = RunningScenario(kube, operator, scenario, namespace, console, open_page=open_page)
     check_folder(out or artifacts.default_folder(run.name, datetime.now()))
     try:
         run.start()
         view = run.watch()
-        target = out or artifacts.default_folder(run.name, datetime.now())
-        verdict = run.fetch(view, target)
+        folder = out or artifacts.default_folder(run.name, datetime.now())
+        verdict = run.fetch(view, folder)
     except KeyboardInterrupt:
         run.abandon()
         raise
     page = None if kube.ends_with_us() else run.page()
-    papers.write(verdict, target, page)
-    return Outcome(verdict, target, page)
+    papers.write(verdict, folder, page)
+    return Outcome(verdict, folder, page)
 
 
 def _timeout_s(scenario: dict[str, Any]) -> float:

@@ -36,7 +36,7 @@ class Place:
 
     @property
     def is_simulation(self) -> bool:
-        """Raises CliError for options that contradict each other."""
+        """Whether the run is a simulation. Raises CliError for options that contradict each other."""
         return contexts.is_simulation(self.world, self.seed, self.kubeconfig, self.context)
 
     @property
@@ -47,8 +47,8 @@ class Place:
 
     @property
     def arguments(self) -> tuple[str, ...]:
-        """The same as arguments of `faultlab run`, without those that were left out."""
-        given = {
+        """The options that were given, as arguments of `faultlab run`."""
+        options = {
             "--world": self.world,
             "-n": self.namespace,
             "--seed": self.seed,
@@ -56,8 +56,11 @@ class Place:
             "--kubeconfig": self.kubeconfig,
             "--lab-namespace": None if self.lab_namespace == DEFAULT_LAB_NAMESPACE else self.lab_namespace,
         }
-        pairs = [(option, str(value)) for option, value in given.items() if value is not None]
-        return tuple(word for pair in pairs for word in pair)
+        words: list[str] = []
+        for option, value in options.items():
+            if value is not None:
+                words += [option, str(value)]
+        return tuple(words)
 
 
 @contextmanager
@@ -69,7 +72,10 @@ def world_for(
     open_page: bool | None = None,
     keep: bool = False,
 ) -> Iterator[Run]:
-    """Holds one world for all these scenarios. With `keep` it outlives a run that came to a verdict."""
+    """Keeps one world running for all these scenarios, and yields the function that runs a scenario in it.
+
+    With `keep`, the world outlives a run that came to a verdict.
+    """
     for scenario in scenarios:
         if problem := placeholder_problem(scenario.get("spec")):
             raise CliError(problem)
@@ -108,22 +114,26 @@ def world_for(
             )
             open_page = False  # The same page shows the next run.
             if keep:
-                where = "" if namespace == kube.namespace else f" -n {shlex.quote(namespace)}"
-                _keep(scenario, where + kube.options, console, is_embedded=place.is_embedded)
+                namespace_option = "" if namespace == kube.namespace else f" -n {shlex.quote(namespace)}"
+                _keep(scenario, namespace_option + kube.options, console, is_embedded=place.is_embedded)
             return outcome
 
         yield run
 
 
 def _keep(scenario: Document, where: str, console: Console, *, is_embedded: bool) -> None:
-    """Leaves the world up, and says how to look inside and how to end it. `where` ends each command."""
+    """Leaves the world running, and prints how to inspect and end it.
+
+    `cli_options` is added to the commands.
+    """
     from faultlab_operator.systems import SYSTEMS
 
     commands = {f"faultlab get pods{where}": "lists its pods"}
     for system in scenario["spec"].get("systems") or ():
         if system["kind"] in SYSTEMS:
             name = system["metadata"]["name"]
-            commands[f"faultlab connect {name}{where}"] = "opens a prompt, or names the client to use"
+            purpose = "opens a prompt, or names the client to use"
+            commands[f"faultlab connect {name}{where}"] = purpose
     commands[f"faultlab exec POD{where} -- sh"] = "opens a shell in a pod"
     commands[f"faultlab delete scenario {scenario['metadata']['name']}{where}"] = "removes the systems"
     if is_embedded:

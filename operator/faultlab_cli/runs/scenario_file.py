@@ -10,26 +10,26 @@ from faultlab_cli.manifest_files import SCENARIO_FIELDS, Manifest, check_fields,
 
 
 def load_series(path: Path, only: str | None) -> list[Document]:
-    """The file's Scenarios, or the one named `only`. Raises CliError."""
+    """Returns the file's Scenarios, or only the one named `only`. Raises CliError."""
     return [manifest.document for manifest in select_scenarios(read_file(path), path, only)]
 
 
 def select_scenarios(manifests: Sequence[Manifest], path: Path, only: str | None) -> list[Manifest]:
-    """Like `load_series`, for a file that was read already: a pipe can be read only once."""
+    """Selects Scenarios like `load_series`, from a file already read: a pipe can be read only once."""
     manifests = [manifest for manifest in manifests if manifest.document]
     kinds = [_kind(manifest.document) for manifest in manifests]
     if set(kinds) != {"Scenario"}:
         raise _not_one_scenario(path, kinds)
     names = [_checked_scenario(manifest.document, path)["metadata"]["name"] for manifest in manifests]
-    if twice := [name for name in names if names.count(name) > 1]:
-        raise CliError(f"{path} has two Scenarios named {twice[0]}: rename one")
+    if duplicates := [name for name in names if names.count(name) > 1]:
+        raise CliError(f"{path} has two Scenarios named {duplicates[0]}: rename one")
     if only is not None and only not in names:
         raise CliError(f"--only {only}: {path} has no such Scenario; it has {', '.join(names)}")
     return [manifest for manifest, name in zip(manifests, names, strict=True) if only in (None, name)]
 
 
 def load_scenario(path: Path) -> Document:
-    """The one Scenario of a manifest file; raises CliError that says what is wrong with it."""
+    """Returns the only Scenario of a manifest file. Raises CliError if it is invalid or not the only one."""
     scenarios = load_series(path, None)
     if len(scenarios) > 1:
         raise _not_one_scenario(path, ["Scenario"] * len(scenarios))
@@ -41,7 +41,7 @@ def _not_one_scenario(path: Path, kinds: Sequence[str]) -> CliError:
 
 
 def _checked_scenario(scenario: Document, path: Path) -> Document:
-    """Raises CliError for a field that the command reads and cannot use."""
+    """Returns the scenario. Raises CliError for a field that the command reads and cannot use."""
     metadata = scenario.get("metadata")
     if not isinstance(metadata, dict) or not metadata.get("name"):
         raise CliError(f"{path}: metadata.name is missing")

@@ -24,10 +24,10 @@ def with_secrets(scenario: Document, options: Sequence[str], *, gets_locustfile:
             "--secret gives variables to a Locust file: add --locustfile FILE to a scenario with a load. For "
             "a store's login, use --set load.clientAuth.secretName=SECRET"
         )
-    own = load[field] = load.get(field) or {}
-    if not isinstance(own, dict) or not isinstance(own.get("secrets") or [], list):
+    code_spec = load[field] = load.get(field) or {}
+    if not isinstance(code_spec, dict) or not isinstance(code_spec.get("secrets") or [], list):
         raise CliError(f"spec.load.{field} must be a mapping, and its secrets a list")
-    own["secrets"] = [*(own.get("secrets") or []), *sources]
+    code_spec["secrets"] = [*(code_spec.get("secrets") or []), *sources]
     return scenario
 
 
@@ -39,7 +39,7 @@ def _parse(option: str) -> Document:
         source["key"] = key
     if has_variable:
         source["variable"] = variable
-    # The option is not quoted: somebody may have written the secret itself there.
+    # The message does not quote the option, because the user may have written the secret itself there.
     advice = (
         "--secret names a Kubernetes Secret, and takes no value: write SECRET for all its keys, SECRET/KEY "
         "for one, or VARIABLE=SECRET/KEY"

@@ -1,4 +1,4 @@
-"""A file with several Scenarios: they run one after the other, and the worst verdict is the exit code."""
+"""Runs the Scenarios of one file one after the other. The worst verdict gives the exit code."""
 
 from collections import Counter
 from collections.abc import Callable, Collection
@@ -20,7 +20,7 @@ def run_series(
     *,
     simulated: bool = False,
 ) -> int:
-    """Runs each scenario by its name into its folder, and returns the exit code.
+    """Runs each scenario into its own folder with `run_one`, and returns the worst exit code.
 
     A scenario that cannot run ends the series. Raises CliError.
     """
@@ -48,10 +48,10 @@ def describe_worst(codes: Collection[int], noun: str, *, simulated: bool) -> str
     clauses = [
         f"{counts[EXIT_CODES[name]]} {verb}" for name, verb in _VERBS.items() if counts[EXIT_CODES[name]]
     ]
-    where = " (simulated)" if simulated else ""
-    return f"{verdict.upper()}{where}  Of {counted(len(codes), noun)}, {names(clauses)}."
+    suffix = " (simulated)" if simulated else ""
+    return f"{verdict.upper()}{suffix}  Of {counted(len(codes), noun)}, {names(clauses)}."
 
 
 def worst(codes: Collection[int]) -> int:
-    """The exit code of several runs: Fail if any failed, else Inconclusive if any was."""
+    """Returns the exit code of several runs: Fail if any failed, else Inconclusive if any was, else Pass."""
     return EXIT_CODES["Fail"] if EXIT_CODES["Fail"] in codes else max(codes)

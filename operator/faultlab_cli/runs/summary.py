@@ -45,7 +45,7 @@ MARKS: Final[dict[CheckState, tuple[str, str]]] = {
     "unknown": ("?", "yellow"),
 }
 REQUESTS_SHOWN = 5
-"""Of those that prove a violation; the report and verdict.json have more."""
+"""How many of the requests that prove a violation are shown. The report and verdict.json have more."""
 
 
 def print_verdict(
@@ -56,13 +56,13 @@ def print_verdict(
     *,
     details: Sequence[RenderableType] = (),
 ) -> None:
-    """The lesson, the story, numbers, each check, and where the files (and the page) are.
+    """Prints the full verdict: summary, story, tables, each check, and the paths of the run's files.
 
-    `details` follow the tables.
+    `out` is the run's folder, and `page` the URL of its report. `details` are printed after the tables.
     """
     verdict = upgraded(verdict)
-    lesson = lesson_of(verdict)
-    _print_lesson(console, verdict, lesson)
+    summary = lesson_of(verdict)
+    _print_lesson(console, verdict, summary)
     for sentence in verdict.story:
         console.print(Padding.indent(Text(sentence), 2))
     if verdict.story:
@@ -71,16 +71,16 @@ def print_verdict(
         console.print(_parts(verdict.parts, console.width))
     for heat in verdict.heat_maps:
         print_heat(console, heat)
-    for measured in (*verdict.tables, *(each for each in traffic_tables(verdict) if not each.folded)):
-        if measured.folded:
-            console.print(f"  {measured.title}: see the report.", style="dim", markup=False)
+    for record in (*verdict.tables, *(traffic for traffic in traffic_tables(verdict) if not traffic.folded)):
+        if record.folded:
+            console.print(f"  {record.title}: see the report.", style="dim", markup=False)
         else:
-            drawn = _table(measured.heads, measured.rows, console.width)
-            console.print(Text(f"  {measured.title}", style="italic"), drawn)
+            rendered = _table(record.heads, record.rows, console.width)
+            console.print(Text(f"  {record.title}", style="italic"), rendered)
     if details:
         console.print(Group(*details, Text()))
-    console.print(_statistics(verdict, lesson))
-    shown = []
+    console.print(_statistics(verdict, summary))
+    printed_proofs = []
     for check in verdict.checks:
         mark, style = MARKS[check_state(check)]
         line = Text(f"  {mark} ", style=style)
@@ -88,14 +88,16 @@ def print_verdict(
         line.append(f"  {check.message}" if check.message else "")
         console.print(line)
         proof = evidence_tables(check.evidence, REQUESTS_SHOWN)
-        if proof and proof in shown:
+        if proof and proof in printed_proofs:
             console.print(Text("    shown by the same requests as above", style="dim"))
         elif proof:
-            shown.append(proof)
+            printed_proofs.append(proof)
             for table in proof:
-                drawn = _table(table.heads, table.rows, console.width - 1)  # Indented by 3, without 2 edges.
-                drawn.show_edge = False
-                console.print(Text(f"\n    {table.title}", style="italic"), Padding.indent(drawn, 3))
+                rendered = _table(
+                    table.heads, table.rows, console.width - 1
+                )  # Indented by 3, without 2 edges.
+                rendered.show_edge = False
+                console.print(Text(f"\n    {table.title}", style="italic"), Padding.indent(rendered, 3))
             console.print()
     console.print(Text.assemble("\n  report   ", (str(out / "report.html"), "bold")), soft_wrap=True)
     console.print(f"  files    {out}", soft_wrap=True)
@@ -106,10 +108,10 @@ def print_verdict(
 
 
 def badge(verdict: VerdictDocument, lesson: Lesson) -> Text:
-    """The verdict's word, in the colour of its lesson."""
+    """Renders the verdict's word in the colour of its summary's tone."""
     colour = COLOURS[lesson.tone]
-    ink = "black" if colour == "yellow" else "white"
-    return Text.assemble((f" {verdict.verdict.upper()} ", f"bold {ink} on {colour}"))
+    text_colour = "black" if colour == "yellow" else "white"
+    return Text.assemble((f" {verdict.verdict.upper()} ", f"bold {text_colour} on {colour}"))
 
 
 def _print_lesson(console: Console, verdict: VerdictDocument, lesson: Lesson) -> None:
@@ -147,7 +149,7 @@ def _print_lesson(console: Console, verdict: VerdictDocument, lesson: Lesson) ->
 
 
 def _parts(parts: Sequence[PartRecord], width: int) -> Table:
-    """Renders a row for each compared part."""
+    """Renders a row for each of the compared components, such as the backends of a lock."""
     rows = [(part.name, part.expected, part.why, part.happened) for part in parts]
     return _table(("", "expected", "why", "happened"), rows, width)
 

@@ -13,7 +13,10 @@ from faultlab_operator.judge.steady.catalog import AUDIT
 
 
 def verdict_line(verdict: VerdictDocument, lesson: Lesson, width: int) -> Text:
-    """Returns one line of at most `width` columns. Numbers are left to the checks' own rows."""
+    """Returns the verdict as one line of at most `width` columns.
+
+    Numbers are left to the checks' own rows.
+    """
     start = badge(verdict, lesson)
     start.append(" (simulated) " if verdict.world == "simulation" else " ")
     meaning, details = _meaning(verdict, lesson)
@@ -32,8 +35,8 @@ def _meaning(verdict: VerdictDocument, lesson: Lesson) -> tuple[str, list[str]]:
     checks = verdict.checks
     match lesson.tone:
         case "shown":
-            shown = [declaration(check.check).violated for check in checks if occurred(check)]
-            return "The expected anomaly occurred", shown
+            anomalies = [declaration(check.check).violated for check in checks if occurred(check)]
+            return "The expected anomaly occurred", anomalies
         case "prevented":
             settings = [f"with {check.prevented_by}" for check in checks if check.prevented_by]
             return "The anomaly was prevented", settings

@@ -17,15 +17,19 @@ _CHECK = Write(dry_run=True, strict=True)
 
 @cache
 def _lab_resources() -> tuple[Resource, ...]:
-    # Not created as objects: that would check the CRDs themselves, which takes a second and is tested.
+    # The CRDs are not created as objects: that would validate them, which takes a second and is covered by
+    # tests.
     return tuple(custom_resource(crd) for crd in load_crds())
 
 
 class Admission:
-    """The embedded world's checks, with the lab's generated CRDs and one namespace; nothing is kept."""
+    """Validates objects with the embedded world's checks and the lab's CRDs, in one namespace.
+
+    Stores nothing.
+    """
 
     def __init__(self, namespace: str) -> None:
-        """Raises CliError where there can be no such namespace."""
+        """Raises CliError if the namespace's name is invalid."""
         self._namespace = namespace
         self._registry = open_registry(None)
         for resource in _lab_resources():
@@ -37,17 +41,20 @@ class Admission:
                 raise CliError(error.message) from error
 
     def admit(self, document: Document) -> Document:
-        """The object as a server would store it, with its defaults. Raises CliError where one would refuse
-        it, or would drop a field, with what `faultlab run` says of it in a cluster."""
+        """Returns the object as a server would store it, with its defaults.
+
+        Raises CliError if a server would refuse the object or drop a field. The message is the one that
+        `faultlab run` prints for a cluster.
+        """
         api_version, kind = document.get("apiVersion"), document.get("kind")
         if not api_version or not kind:
             raise CliError("a manifest needs apiVersion, kind and metadata.name")
-        placed = {**document, "metadata": {**document["metadata"], "namespace": self._namespace}}
+        namespaced = {**document, "metadata": {**document["metadata"], "namespace": self._namespace}}
         try:
             resource = self._registry.catalog.of_kind(str(api_version), str(kind))
         except NotFound as error:
             raise CliError(f"the simulation does not know {api_version} {kind}") from error
         try:
-            return self._registry.create(resource.key, placed, _CHECK)
+            return self._registry.create(resource.key, namespaced, _CHECK)
         except ApiError as error:
             raise CliError(with_fields(error.message)) from error

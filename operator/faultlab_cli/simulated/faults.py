@@ -22,7 +22,10 @@ from faultlab_operator.scenario.world import FaultSeen
 
 
 def unsupported(kind: str, spec: Mapping[str, Any]) -> list[str]:
-    """Names the parts of a fault that cannot be simulated. There are no connections, ports or names."""
+    """Returns the features of a fault that cannot be simulated.
+
+    There are no connections, ports or DNS names.
+    """
     if kind != NetworkFault.kind_name:
         return [] if kind == NetworkPartition.kind_name else [kind]
     clients = [] if spec.get("peers", "members") == "members" else [f"peers: {spec['peers']}"]
@@ -30,7 +33,7 @@ def unsupported(kind: str, spec: Mapping[str, Any]) -> list[str]:
 
 
 class SimulatedFaults:
-    """The timeline's faults by name."""
+    """Injects and heals the timeline's faults, and keeps their state by name."""
 
     def __init__(self, world: SimWorld, load_pod: str, now: Callable[[], str]) -> None:
         self._world = world
@@ -40,7 +43,10 @@ class SimulatedFaults:
         self.seen: dict[str, FaultSeen] = {}
 
     def create(self, name: str, manifest: Mapping[str, Any], seed: int) -> None:
-        """Injects the fault for its duration. Without a leader to choose by, nothing happens yet."""
+        """Injects the fault for its duration.
+
+        Does nothing if its target depends on a leader that is not yet known.
+        """
         leader = self._world.leader()
         leader_name = None if leader is None else leader.machine.name
         scope = Scope(Key("", "", ""), tuple(self._world.machines), (self._load_pod,), {}, leader_name)
@@ -59,13 +65,14 @@ class SimulatedFaults:
         self._world.loop.after(int(Duration(duration).ms * 1e6), self.heal, name)
 
     def heal(self, name: str) -> None:
-        """Ends it, unless it is over."""
+        """Ends the fault, unless it is already over."""
         if heal := self._heals.pop(name, None):
-            seen = self.seen[name]
-            record = structs.replace(heal(seen.record), healed_at=self._now())
-            self.seen[name] = replace(seen, record=record, over=True, closed=True)
+            state = self.seen[name]
+            record = structs.replace(heal(state.record), healed_at=self._now())
+            self.seen[name] = replace(state, record=record, over=True, closed=True)
 
     def _cut(self, record: FaultRecord, manifest: Mapping[str, Any], scope: Scope, seed: int) -> FaultRecord:
+        """Injects a NetworkPartition, and returns its updated record."""
         spec, links = NetworkPartitionSpec.model_validate(manifest["spec"]), self._world.network
         selection = select(spec, scope.roster, scope.load_pods, seed)
 
@@ -89,6 +96,7 @@ class SimulatedFaults:
     def _degrade(
         self, record: FaultRecord, manifest: Mapping[str, Any], scope: Scope, seed: int
     ) -> FaultRecord:
+        """Injects a NetworkFault, and returns its updated record."""
         fault = NetworkFault.parse(manifest)
         fault.status.seed = seed
         network.FAULT.choose(fault, scope, ())

@@ -1,7 +1,7 @@
 """A NetworkFault in the simulator: the agent's own effects, applied to whole messages in place of packets."""
 
 import random
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from faultlab.sim.hardware.network import Network
@@ -13,22 +13,25 @@ from faultlab_operator.faults.network.resource import NetworkFault
 
 
 class _Link:
-    """The effects on one edge; a `LinkFault`."""
+    """Applies a fault's effects to the messages on one edge. Implements `LinkFault`."""
 
     def __init__(self, stages: Iterable[Stage[Any]]) -> None:
         self._stages = list(stages)
 
     def __call__(self, arrival_ns: int, size: int, repeatable: bool) -> list[int]:
+        """Returns the times at which a message arrives: none if it is lost, several if it is duplicated."""
         message, times = bytes(size), [arrival_ns / 1e9]
         for stage in self._stages:
             if isinstance(stage.effect, effects.Duplicate) and not repeatable:
                 continue
-            passed = [(at, due) for at in times for due, _ in stage.admit(message, at)]
+            passed: list[tuple[float, float]] = []  # When each copy entered the stage, and when it leaves.
+            for at in times:
+                passed += [(at, due) for due, _ in stage.admit(message, at)]
             for at, due in passed:
                 if due > at:
                     stage.released(message, at, due, due)
             times = [due for _, due in passed]
-        return [max(arrival_ns, round(each * 1e9)) for each in times]
+        return [max(arrival_ns, round(time_s * 1e9)) for time_s in times]
 
 
 class DegradedLinks:
@@ -36,25 +39,30 @@ class DegradedLinks:
 
     def __init__(self, network: Network, fault: NetworkFault) -> None:
         self._fault = fault
-        chance = random.Random(fault.status.seed)
+        rng = random.Random(fault.status.seed)
         # A corrupted message fails its checksum, and so is lost.
         applied = {
-            each.name: effects.Loss(each.chance) if isinstance(each, effects.Corrupt) else each
-            for each in fault.spec.wire_effects()
+            effect.name: effects.Loss(effect.chance) if isinstance(effect, effects.Corrupt) else effect
+            for effect in fault.spec.wire_effects()
         }
         self._counters = {name: Counter() for name in applied}
         self._links = {
-            network.channel(edge.source, edge.target): _Link(
-                STAGES[type(effect)](effect, self._counters[name], chance) for name, effect in applied.items()
-            )
+            network.channel(edge.source, edge.target): self._create_link(applied, rng)
             for edge in fault.status.edges
         }
         for channel, link in self._links.items():
             channel.faults.append(link)
 
+    def _create_link(self, applied: Mapping[str, Any], rng: random.Random) -> _Link:
+        return _Link(
+            STAGES[type(effect)](effect, self._counters[name], rng) for name, effect in applied.items()
+        )
+
     def heal(self) -> str:
-        """Returns the measured figures."""
+        """Removes the effects, and returns a description of what they were measured to do."""
         for channel, link in self._links.items():
             channel.faults.remove(link)
-        self._fault.status.counts = [effect_count("", "", *each) for each in self._counters.items()]
-        return "; ".join(each.text for each in figures(self._fault)).replace("packet", "message")
+        self._fault.status.counts = [
+            effect_count("", "", name, counter) for name, counter in self._counters.items()
+        ]
+        return "; ".join(figure.text for figure in figures(self._fault)).replace("packet", "message")

@@ -1,5 +1,4 @@
-"""`faultlab run FILE --world simulation`: the phases of a scenario under virtual time, printed as they
-pass."""
+"""`faultlab run FILE --world simulation`: runs a scenario's phases in virtual time, and prints its events."""
 
 import asyncio
 import shlex
@@ -46,14 +45,14 @@ _STEP_S = 0.05
 
 
 class PrintingRecorder(Recorder):
-    """Writes events and prints those that people want to see."""
+    """Records a run's events, and also prints them to the live log."""
 
     def __init__(self, directory: Path, console: Console) -> None:
         self._log = EventLog(console)
         super().__init__(directory)
 
     def add(self, *arguments: Any, **fields: Any) -> RunEvent | None:
-        """Records an entry of the simulated run."""
+        """Records an event of the simulated run, and queues it for printing."""
         event = super().add(*arguments, **fields)
         if event is not None:
             self._log.add([event], wall_ns(event.wall_time) / NS_PER_S)
@@ -77,55 +76,60 @@ def simulate_scenario(
 ) -> Outcome:
     """Simulates the scenario, and writes the same files as a run in another world."""
     scenario = _admitted(document, namespace_for(document, namespace, DEFAULT_NAMESPACE))
-    chosen = seed if seed is not None else scenario.spec.seed
-    chosen = DEFAULT_SEED if chosen is None else chosen
-    target = out or default_folder(scenario.metadata.name, datetime.now())
-    check_folder(target)
+    chosen_seed = seed if seed is not None else scenario.spec.seed
+    chosen_seed = DEFAULT_SEED if chosen_seed is None else chosen_seed
+    folder = out or default_folder(scenario.metadata.name, datetime.now())
+    check_folder(folder)
     title = Secrets(scenario.spec.wire()).masker.mask(scenario.spec.title)
     print_title(console, title or scenario.metadata.name)
-    console.print(f"Simulating {scenario.metadata.name} with seed {chosen}: time is virtual.")
-    began = time.monotonic()
+    console.print(f"Simulating {scenario.metadata.name} with seed {chosen_seed}: time is virtual.")
+    started_at = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="faultlab-simulation-") as scratch:
         directory = Path(scratch)
         recorder = PrintingRecorder(directory, console)
         try:
-            world = SimulatedWorld(scenario, recorder, directory, chosen)
+            world = SimulatedWorld(scenario, recorder, directory, chosen_seed)
             with showing_progress(lambda text: console.print(f"judging: {text}")):
                 virtual_s, progress = asyncio.run(_drive(world))
         finally:
             recorder.close()
-        _keep(directory, target)
-    console.print(f"{virtual_s:.0f} s of virtual time in {time.monotonic() - began:.1f} s.")
-    verdict = verdict_in(target)
+        _keep(directory, folder)
+    console.print(f"{virtual_s:.0f} s of virtual time in {time.monotonic() - started_at:.1f} s.")
+    verdict = verdict_in(folder)
     if verdict is None:
         reasons = "; ".join(progress.reasons) or "no reason was given"
-        raise CliError(f"no verdict: {reasons}\nTo judge it again: faultlab judge {shlex.quote(str(target))}")
-    papers.write(verdict, target)
-    return Outcome(verdict, target)
+        raise CliError(f"no verdict: {reasons}\nTo judge it again: faultlab judge {shlex.quote(str(folder))}")
+    papers.write(verdict, folder)
+    return Outcome(verdict, folder)
 
 
 async def _drive(world: SimulatedWorld) -> tuple[float, Progress]:
-    """Walks the phases to their end; the virtual time that took, in seconds. The machine bounds each."""
+    """Runs the scenario's phases to their end. Returns the virtual seconds that took, and the final progress.
+
+    The scenario's state machine limits the length of each phase.
+    """
     scenario, progress = world.scenario, Progress()
     while True:
-        seen, now = await world.observe(), world.now()
-        step = plan(scenario.metadata.name, scenario.spec, progress, seen, parse_time(now))
+        observation, now = await world.observe(), world.now()
+        step = plan(scenario.metadata.name, scenario.spec, progress, observation, parse_time(now))
         for action in step.actions:
             await world.perform(action)
-        record_step(world.recorder, scenario, progress, step.progress, seen, now)
+        record_step(world.recorder, scenario, progress, step.progress, observation, now)
         if step.progress.phase == "Fault":
-            record_warnings(world.recorder, scenario, seen, now)
+            record_warnings(world.recorder, scenario, observation, now)
         progress = step.progress
         if step.requeue_after_s is None:
             return world.sim.loop.now / 1e9, progress
         world.advance(min(step.requeue_after_s, _STEP_S))
-        # The only moment at which Ctrl-C is handled: nothing else here waits.
+        # Ctrl-C can only be handled here, because nothing else in this loop yields.
         await asyncio.sleep(0)
 
 
 def _admitted(document: Document, namespace: str) -> Scenario:
-    """The scenario as a cluster would have it; raises CliError that says which field is wrong, of it or of
-    what it would create."""
+    """Returns the scenario as a cluster would store it.
+
+    Raises CliError for an invalid field of the scenario, or of an object that it would create.
+    """
     admission = Admission(namespace)
     admitted = admission.admit(document)
     admitted["metadata"]["uid"] = "simulated"

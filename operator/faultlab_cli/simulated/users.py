@@ -1,8 +1,8 @@
-"""The load's own clients in virtual time.
+"""Runs the load's own clients in virtual time.
 
-A client of the load is written as anybody would write one: it sends, waits, sleeps. Here each user is a
-greenlet; where it would wait, it is put aside until the simulation has come that far. So the sessions,
-retries and judgements are the very ones that run in a load pod.
+A client of the load is ordinary blocking code: it sends, waits and sleeps. Here each user is a greenlet,
+which is suspended where it would wait until the simulation has reached that time. So the sessions, retries
+and recorded outcomes are exactly those of a load pod.
 """
 
 from collections.abc import Callable
@@ -32,10 +32,10 @@ POLL_INTERVAL_NS = 250_000_000
 
 
 class Users:
-    """The load of one scenario: as many greenlets as it has users."""
+    """The load of one scenario, with one greenlet for each user."""
 
     def __init__(self, world: SimWorld, config: LoadConfig, pod: str, now: Callable[[], str]) -> None:
-        """`pod` is the load's name in cuts; `now` is the wall time of the simulation."""
+        """`pod` is the load's name in partitions; `now` returns the wall time of the simulation."""
         self.world = world
         self.pod = pod
         self._config = config
@@ -63,14 +63,13 @@ class Users:
             world.loop.after(ONE_WAY_NS, user.switch, self._worker.new_client())
 
     def finish(self) -> None:
-        """Simulates `POST /faultlab/finish`: ends the load, reads everything once more, closes the
-        history."""
+        """Simulates `POST /faultlab/finish`: ends the load, does the final reads and closes the history."""
         if self._worker.phase in ("starting", "running") or (self._ended and self._worker.drained):
             ending = greenlet(self._end, parent=self._hub)
             self.world.loop.after(0, ending.switch)
 
     def begin(self) -> None:
-        """Has shape and stop conditions count from now on."""
+        """Starts the load's plan: its shape and its stop conditions count from now on."""
         if self._begun_at_ns is None:
             self._begun_at_ns = self.world.loop.now
             self._follow_plan()
@@ -90,10 +89,10 @@ class Users:
                 worker.recorder.note(event)
             loop.after(0, greenlet(worker.drain, parent=self._hub).switch)
             return
-        times = times_at(self._config.shape, at_ms)
-        if times != self._times and self._base_rate is not None:
-            self._times = times
-            worker.steer(self._base_rate * times)
+        factor = times_at(self._config.shape, at_ms)
+        if factor != self._times and self._base_rate is not None:
+            self._times = factor
+            worker.steer(self._base_rate * factor)
         loop.after(POLL_INTERVAL_NS, self._follow_plan)
 
     def status(self) -> LoadStatus:
@@ -131,7 +130,7 @@ class Users:
         self.put_aside()
 
     def put_aside(self) -> Any:
-        """Lets the simulation go on until something switches back to the calling greenlet, with what."""
+        """Suspends the calling greenlet until something switches back to it, and returns the value passed."""
         return self._hub.switch()
 
     def _use(self, client: Client) -> None:
@@ -151,7 +150,7 @@ class Users:
 
 
 class _Waiting:
-    """A greenlet that waits for one answer, or for its time to be up; a Slot."""
+    """A greenlet's wait for one reply, or for its timeout. Implements `Slot`."""
 
     def __init__(self, users: Users, member: str) -> None:
         self._users = users
@@ -161,12 +160,12 @@ class _Waiting:
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """Completes the request and sends the reply."""
-        world = self._users.world
-        if world.network.hears(self._users.pod, self._member):
-            world.loop.after(ONE_WAY_NS, self._wake, (result, member, term))
+        simulation = self._users.world
+        if simulation.network.hears(self._users.pod, self._member):
+            simulation.loop.after(ONE_WAY_NS, self._wake, (result, member, term))
 
     def wait(self, timeout_s: float) -> Any:
-        """Waits for the reply; None when nothing came in time."""
+        """Waits for the reply. Returns its result, member and term, or None on a timeout."""
         self._users.world.loop.after(int(timeout_s * 1e9), self._wake, None)
         return self._users.put_aside()
 
@@ -177,46 +176,46 @@ class _Waiting:
 
 
 class SimConnection:
-    """A way from the load to one member; `faultlab.load.client.Connected`."""
+    """A simulated connection from the load to one member. Implements `faultlab.load.client.Connected`."""
 
     def __init__(self, users: Users, member: str) -> None:
         self._users = users
         self._member = member
 
     def open(self, timeout_s: float) -> None:
-        """The handshake; raises NotSent where nobody listens, or nothing gets through."""
-        waiting, world = _Waiting(self._users, self._member), self._users.world
+        """Simulates the handshake. Raises NotSent if the member does not listen, or cannot be reached."""
+        pending, simulation = _Waiting(self._users, self._member), self._users.world
 
         def arrive() -> None:
             if self._reaches():
-                listening = world.machines[self._member].process is not None
-                waiting.resolve("+OK" if listening else None, None, None)
+                listening = simulation.machines[self._member].process is not None
+                pending.resolve("+OK" if listening else None, None, None)
 
-        world.loop.after(ONE_WAY_NS, arrive)
-        answer = waiting.wait(timeout_s)
-        if answer is None:
+        simulation.loop.after(ONE_WAY_NS, arrive)
+        reply = pending.wait(timeout_s)
+        if reply is None:
             raise NotSent(f"connect to {self._member}: timed out")
-        if answer[0] is None:
+        if reply[0] is None:
             raise NotSent(f"connect to {self._member}: connection refused")
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends it once; raises Indefinite where no answer comes."""
-        waiting = _Waiting(self._users, self._member)
-        self._users.world.loop.after(ONE_WAY_NS, self._arrive, command, waiting)
-        answer = waiting.wait(timeout_s)
-        if answer is None:
+        """Sends the command once. Raises Indefinite if no reply comes in time."""
+        pending = _Waiting(self._users, self._member)
+        self._users.world.loop.after(ONE_WAY_NS, self._arrive, command, pending)
+        reply = pending.wait(timeout_s)
+        if reply is None:
             raise Indefinite("no answer within the operation's timeout")
-        result, member, term = answer
+        result, member, term = reply
         return Reply(_as_parsed(result), member, term)
 
     def close(self) -> None:
-        """Nothing is kept."""
+        """Does nothing, because the connection has no resources."""
 
     def _arrive(self, command: tuple[str, ...], waiting: _Waiting) -> None:
         if not self._reaches():
             return
         spec = COMMANDS[command[0]]
-        prepared = prepare(spec, [part.encode("utf-8", "surrogateescape") for part in command])
+        prepared = prepare(spec, [word.encode("utf-8", "surrogateescape") for word in command])
         if isinstance(prepared, str):
             waiting.resolve(prepared, None, None)
         else:
@@ -227,7 +226,7 @@ class SimConnection:
 
 
 def _as_parsed(result: Result) -> Any:
-    """A reply as hiredis gives it."""
+    """Converts a result to the value that hiredis would parse from the reply."""
     if isinstance(result, str):
         return hiredis.ReplyError(result[1:]) if result.startswith("-") else result[1:].encode()
     return result

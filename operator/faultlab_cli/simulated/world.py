@@ -1,4 +1,4 @@
-"""A scenario's World in virtual time: one Raft cluster, its load and its network faults."""
+"""A scenario's environment in virtual time: one Raft cluster, its load and its network faults."""
 
 import platform
 from pathlib import Path
@@ -67,11 +67,13 @@ _TICKS_PER_HEARTBEAT = 5
 
 
 class SimulatedWorld:
-    """Simulates one scenario, with the interface of `faultlab_operator.scenario.world.World`."""
+    """Simulates one scenario. Implements the scenario's port `Environment`."""
 
     def __init__(self, scenario: Scenario, recorder: Recorder, directory: Path, seed: int) -> None:
-        """`directory` is where the run's files go, and `recorder` writes the events there. Raises CliError
-        for what cannot be simulated."""
+        """`directory` gets the run's files, and `recorder` writes the events there.
+
+        Raises CliError for a scenario that cannot be simulated.
+        """
         self.scenario = scenario
         self.directory = directory
         self.seed = seed
@@ -92,7 +94,7 @@ class SimulatedWorld:
         self._judge_error = ""
 
     def now(self) -> str:
-        """The wall time of the simulation."""
+        """Returns the wall time of the simulation."""
         return self._clock.wall_time()
 
     def advance(self, duration_s: float) -> None:
@@ -109,7 +111,7 @@ class SimulatedWorld:
         """Returns the current state of the simulated run."""
         return Observation(
             systems={self._system: self._see_system()},
-            refusals=(),  # it was admitted with everything that it creates
+            refusals=(),  # The scenario and all that it creates were already admitted.
             load=LoadSeen() if self._users is None else LoadSeen(exists=True, status=self._users.status()),
             faults=dict(self._faults.seen),
             history_collected=(self.directory / HISTORY_FILE).exists(),
@@ -142,9 +144,9 @@ class SimulatedWorld:
             case Judge(progress):
                 self._judge(progress)
             case DryRun() | ApplySystem() | ApplyLoad() | BeginPlan() | FinishLoad() | Cleanup():
-                pass  # was done; nothing outlives the process
+                pass  # Already done, or unnecessary because nothing outlives the process.
             case OfferAtMost():
-                pass  # never asked for: in virtual time every machine keeps up
+                pass  # Never requested, because in virtual time every machine keeps up.
 
     @property
     def _system(self) -> Key:
@@ -155,9 +157,9 @@ class SimulatedWorld:
     def _see_system(self) -> SystemSeen:
         if not self._deployed:
             return SystemSeen()
-        waiting = [name for name in self.sim.machines if not self._knows_leader(name)]
-        waiting_message = f"{', '.join(waiting)} have no leader yet" if waiting else ""
-        return SystemSeen(exists=True, ready=not waiting, message=waiting_message)
+        leaderless = [name for name in self.sim.machines if not self._knows_leader(name)]
+        waiting_message = f"{', '.join(leaderless)} have no leader yet" if leaderless else ""
+        return SystemSeen(exists=True, ready=not leaderless, message=waiting_message)
 
     def _knows_leader(self, name: str) -> bool:
         process = self.sim.machines[name].process
@@ -236,29 +238,31 @@ class SimulatedWorld:
 
 
 def only_cluster(scenario: Scenario) -> RaftCluster:
-    """The one system. Raises CliError where it is another or not the only one, and for other faults."""
+    """Returns the scenario's only system, a RaftCluster.
+
+    Raises CliError if the scenario has other systems, or faults, checks or a load that cannot be simulated.
+    """
     systems = systems_of(scenario)
     if len(systems) != 1 or systems[0].kind != RaftCluster.kind_name or not scenario.spec.systems:
-        named = ", ".join(f"{key.kind} {key.name}" for key in systems)
+        system_names = ", ".join(f"{key.kind} {key.name}" for key in systems)
         raise CliError(
             "the simulation supports only scenarios that create one RaftCluster; this one is "
-            f"about {named}: run it with --world embedded"
+            f"about {system_names}: run it with --world embedded"
         )
-    faults = {
-        what
-        for entry in scenario.spec.timeline
-        for what in unsupported(entry.fault.kind, entry.fault.spec.wire())
-    }
-    written = [scenario.spec.wire(), *(entry.fault.spec.wire() for entry in scenario.spec.timeline)]
-    faults |= {field for field in ("nemesis", "flapping", "dryRun") for spec in written if spec.get(field)}
+    unsupported_features: set[str] = set()
+    for entry in scenario.spec.timeline:
+        unsupported_features.update(unsupported(entry.fault.kind, entry.fault.spec.wire()))
+    specs = [scenario.spec.wire(), *(entry.fault.spec.wire() for entry in scenario.spec.timeline)]
+    for field in ("nemesis", "flapping", "dryRun"):
+        if any(spec.get(field) for spec in specs):
+            unsupported_features.add(field)
     if any(is_leak_check(expectation.entry()) for expectation in scenario.spec.expectations):
         raise CliError("the simulation has no containers for noLeaks to measure: use --world embedded")
     if errors := plan_errors(scenario.spec, 0):
         raise CliError("; ".join(errors))
-    if faults:
-        raise CliError(
-            f"the simulation does not support {' or '.join(sorted(faults))}: run it with --world embedded"
-        )
+    if unsupported_features:
+        features = " or ".join(sorted(unsupported_features))
+        raise CliError(f"the simulation does not support {features}: run it with --world embedded")
     load = scenario.spec.load
     if load is not None and load.shape is not None and load.arrival.mode != "constantRate":
         raise CliError(

@@ -1,4 +1,4 @@
-"""Writes a proposal as a Scenario. Pure."""
+"""Builds the Scenario for a proposed experiment. Does no I/O."""
 
 import math
 from collections.abc import Sequence
@@ -12,11 +12,13 @@ Document = dict[str, Any]
 
 _DEFAULT_TIMEOUT_S: Final = 180
 _SPARE_S: Final = 30
-"""What a fault and its recovery may add to a run before it needs more than the default timeout."""
+"""The time that a fault and its recovery may add to a run before it needs more than the default timeout."""
 _LONGEST_TIMEOUT_MIN: Final = 120
 
 
 class Proposal(NamedTuple):
+    """One proposed experiment: its fault, its expectations, and why it is worth running."""
+
     name: str
     title: str
     why: str
@@ -34,16 +36,21 @@ def fault(kind: str, duration_s: int = 8, /, **spec: Any) -> Document:
 
 
 def container_field(workloads: Sequence[Workload]) -> Document:
-    """Names the container where pods have several. If its name varies, the fault finds it by its port.
+    """Returns the fault's field `container` if the pods have several, or else an empty dict.
 
-    A guess is never written: the lab checks its own choice during the fault, but trusts a name.
+    If the container's name varies, the fault finds it by its port. A guess is never written: the lab checks
+    its own choice during the fault, but trusts a name.
     """
-    serving = {each.container for each in workloads}
-    has_several = any(len(each.containers) > 1 for each in workloads)
+    serving = {workload.container for workload in workloads}
+    has_several = any(len(workload.containers) > 1 for workload in workloads)
     return {"container": serving.pop()} if has_several and len(serving) == 1 and None not in serving else {}
 
 
 def scenario(namespace: str, proposal: Proposal, system: str, spec: Document, load: Document) -> Document:
+    """Builds the Scenario for a proposal.
+
+    `system` is the name, and `spec` the spec, of its ExistingSystem.
+    """
     name = _short(system)
     if not name[0].isalpha():
         name = _short(f"the-{name}")  # A workload's name may begin with a digit, and a system's may not.
@@ -65,15 +72,18 @@ def scenario(namespace: str, proposal: Proposal, system: str, spec: Document, lo
 
 
 def number_duplicates(scenarios: Sequence[Document]) -> None:
-    """Workloads of two kinds can have one name, and so can long names once they are cut."""
+    """Makes the scenarios' names unique by appending numbers.
+
+    Workloads of two kinds can have the same name, and so can long names once they are cut.
+    """
     taken: set[str] = set()
-    for each in scenarios:
-        name = each["metadata"]["name"]
+    for manifest in scenarios:
+        name = manifest["metadata"]["name"]
         choices = (name, *(f"{name[:44].rstrip('-')}-{number}" for number in range(2, len(scenarios) + 2)))
-        each["metadata"]["name"] = next(choice for choice in choices if choice not in taken)
-        taken.add(each["metadata"]["name"])
+        manifest["metadata"]["name"] = next(choice for choice in choices if choice not in taken)
+        taken.add(manifest["metadata"]["name"])
 
 
 def _short(name: str) -> str:
-    """The lab derives the names of a run's objects from these."""
+    """Shortens a name and replaces its dots, because the lab derives the names of a run's objects from it."""
     return name.replace(".", "-")[:48].rstrip("-")

@@ -1,4 +1,4 @@
-"""The ports of a namespace's Services: what they speak, and whether users reach them from outside. Pure."""
+"""Describes the ports of a namespace's Services: their protocol, and whether outside users reach them."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -27,7 +27,7 @@ class Route(NamedTuple):
     service: str
     port: int | str | None
     is_root: bool
-    """Whether it takes all paths that no other rule takes."""
+    """Whether the rule takes all paths that no other rule takes."""
     protocol: Protocol
 
 
@@ -39,12 +39,12 @@ class Entrance(NamedTuple):
     workload: Workload
     protocol: Protocol
     type: str
-    """The Service's; Headless for one without a cluster IP."""
+    """The Service's type, or Headless for a Service without a cluster IP."""
     route: Route | None
     endpoints: int
-    """How many of the workload's pods are certainly behind it."""
+    """How many of the workload's pods are certainly behind the Service."""
     pod_port: int | None = None
-    """None if the Service names a port that the pods do not declare."""
+    """The port in the pods. None if the Service names a port that the pods do not declare."""
 
     @property
     def takes_http(self) -> bool:
@@ -84,7 +84,7 @@ def _gateway_routes(route: Object) -> Iterator[Route]:
     protocol: Protocol = "gRPC" if kind == "GRPCRoute" else "HTTP"
     for rule in (route.get("spec") or {}).get("rules") or ():
         matches = rule.get("matches") or [{}]  # A rule without conditions matches every path.
-        is_root = any((each.get("path") or {}).get("value", "/") == "/" for each in matches)
+        is_root = any((match.get("path") or {}).get("value", "/") == "/" for match in matches)
         for backend in rule.get("backendRefs") or ():
             is_service = backend.get("kind", "Service") == "Service"
             if is_service and backend.get("namespace", namespace) == namespace:
@@ -92,18 +92,21 @@ def _gateway_routes(route: Object) -> Iterator[Route]:
 
 
 def behind(service: Object, workloads: Sequence[Workload]) -> list[Workload]:
-    """The workloads to which the Service leads, the largest first."""
+    """Returns the workloads to which the Service leads, the largest first."""
     selector = service["spec"].get("selector")
     if not selector:
         # Patroni writes the endpoints of the Service that has its cluster's name.
-        return [each for each in workloads if each.store and each.name == service["metadata"]["name"]]
-    found = [
-        each for each in workloads if any(selector.items() <= labels_of(pod).items() for pod in each.pods)
-    ]
-    return sorted(found, key=lambda each: -each.replicas)
+        name = service["metadata"]["name"]
+        return [workload for workload in workloads if workload.store and workload.name == name]
+
+    def is_selected(workload: Workload) -> bool:
+        return any(selector.items() <= labels_of(pod).items() for pod in workload.pods)
+
+    return sorted(filter(is_selected, workloads), key=lambda workload: -workload.replicas)
 
 
 def entrances_of(service: Object, workload: Workload, routes: Sequence[Route]) -> Iterator[Entrance]:
+    """Yields the TCP ports of a Service that leads to the workload."""
     name, spec = service["metadata"]["name"], service["spec"]
     kind = "Headless" if spec.get("clusterIP") == "None" else spec.get("type", "ClusterIP")
     selector = spec.get("selector")
@@ -112,10 +115,12 @@ def entrances_of(service: Object, workload: Workload, routes: Sequence[Route]) -
     for port in spec.get("ports") or ():
         if port.get("protocol", "TCP") != "TCP":
             continue
-        own = [
-            each for each in routes if each.service == name and each.port in (port["port"], port.get("name"))
+        port_routes = [
+            candidate
+            for candidate in routes
+            if candidate.service == name and candidate.port in (port["port"], port.get("name"))
         ]
-        route = max(own, key=lambda each: each.is_root, default=None)
+        route = max(port_routes, key=lambda candidate: candidate.is_root, default=None)
         number, pod_port = port["port"], _target(port, workload).get("containerPort")
         if kind == "Headless":
             # The name of a headless Service resolves to the pods, so nothing translates its ports.
@@ -125,15 +130,14 @@ def entrances_of(service: Object, workload: Workload, routes: Sequence[Route]) -
 
 
 def _target(port: Object, workload: Workload) -> Object:
-    """The container's port to which a Service's port leads, as far as it is declared."""
+    """Returns the container's port to which a Service's port leads, as far as the pod declares it."""
     target = port.get("targetPort") or port["port"]
-    declared = (
-        each for container in containers_of(workload.pods[0]) for each in container.get("ports") or ()
-    )
-    undeclared = {"containerPort": target} if isinstance(target, int) else {}
-    return next(
-        (each for each in declared if target in (each["containerPort"], each.get("name"))), undeclared
-    )
+    for container in containers_of(workload.pods[0]):
+        for declared in container.get("ports") or ():
+            if target in (declared["containerPort"], declared.get("name")):
+                container_port: Object = declared
+                return container_port
+    return {"containerPort": target} if isinstance(target, int) else {}
 
 
 def _protocol(port: Object, workload: Workload, route: Route | None) -> Protocol:
@@ -144,11 +148,13 @@ def _protocol(port: Object, workload: Workload, route: Route | None) -> Protocol
     if workload.purpose in ("store", "pooler"):
         return "a store's protocol"
     target = _target(port, workload)
-    probes = [probe for container in containers_of(workload.pods[0]) for probe in probes_of(container)]
+    probes: list[Object] = []
+    for container in containers_of(workload.pods[0]):
+        probes += probes_of(container)
     if _probe_actions(probes, "grpc", target):
         return "gRPC"
     http_probes = _probe_actions(probes, "httpGet", target)
-    if any(each.get("scheme") == "HTTPS" for each in http_probes):
+    if any(action.get("scheme") == "HTTPS" for action in http_probes):
         return "TLS"
     named = _named_protocol(port, target)
     if route is not None and (route.protocol != "HTTP" or named in (None, "metrics")):
@@ -168,7 +174,9 @@ def _protocol(port: Object, workload: Workload, route: Route | None) -> Protocol
 def _probe_actions(probes: Sequence[Object], kind: str, target: Object) -> list[Object]:
     """Returns the probes' actions of one kind, such as `httpGet`, that go to the container port `target`."""
     actions = [probe[kind] for probe in probes if probe.get(kind)]
-    return [each for each in actions if each["port"] in (target.get("containerPort"), target.get("name"))]
+    return [
+        action for action in actions if action["port"] in (target.get("containerPort"), target.get("name"))
+    ]
 
 
 def _named_protocol(port: Object, target: Object) -> Protocol | None:

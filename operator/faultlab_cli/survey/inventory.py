@@ -9,7 +9,7 @@ from faultlab.contract.labels import CHAOS, SCENARIO, SYSTEM_KIND
 from faultlab.contract.replacement import POLICY_NAME
 from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.errors import CliError
-from faultlab_cli.survey.entrances import ROUTES, Entrance, behind, entrances_of, routes_of
+from faultlab_cli.survey.entrances import ROUTES, Entrance, Route, behind, entrances_of, routes_of
 from faultlab_cli.survey.settings import labels_of
 from faultlab_cli.survey.workloads import BUILT_IN, Source, Surroundings, Workload, sources_of, workload_from
 from faultlab_operator.faults.partition.resource import ZONE_LABEL
@@ -42,20 +42,22 @@ _POLICIES: Final = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpol
 
 @dataclass(frozen=True)
 class Inventory:
+    """What runs in a namespace, as far as it matters for proposing experiments."""
+
     namespace: str
     labels: Mapping[str, str]
-    """The namespace's own."""
+    """The namespace's labels."""
     workloads: tuple[Workload, ...]
-    """Those that faults can hit."""
+    """The workloads that faults can hit."""
     entrances: tuple[Entrance, ...]
     services: Mapping[str, Sequence[Workload]]
     """The workloads behind each Service."""
     calls: Mapping[Workload, Sequence[Workload]]
-    """Whom each workload calls, as far as its settings and the names of stores show it."""
+    """The workloads that each workload calls, as far as its settings and the names of stores show it."""
     off_limits: tuple[Mapping[str, str], ...]
     """The labels of the pods that faults cannot hit."""
     left_out: tuple[str, ...]
-    """A sentence for each workload of those."""
+    """A sentence for each workload that faults cannot hit, with the reason."""
     checks_authors: bool | None = None
     """Whether the cluster checks that a PodFault's author could remove the pods by hand; None if unknown."""
     network_policies: tuple[Object, ...] = ()
@@ -65,14 +67,14 @@ class Inventory:
         return self.labels.get(CHAOS) == "enabled"
 
     def is_served(self, workload: Workload) -> bool:
-        """Whether a Service leads to it."""
+        """Returns whether a Service leads to the workload."""
         return any(workload in workloads for workloads in self.services.values())
 
     def callers(self, workload: Workload) -> list[Workload]:
-        return [each for each, called in self.calls.items() if workload in called]
+        return [caller for caller, called in self.calls.items() if workload in called]
 
     def distances(self, start: Workload) -> dict[Workload, int]:
-        """The fewest calls that lead from `start` to each workload that it reaches."""
+        """Returns, for each workload that `start` reaches, the smallest number of calls that lead there."""
         distances, queue = {start: 0}, [start]
         for caller in queue:
             for called in self.calls.get(caller, ()):
@@ -83,13 +85,17 @@ class Inventory:
 
 
 def read_inventory(kube: Kube, namespace: str, *, has_one_user: bool = False) -> Inventory:
-    """Only reads, and no Secrets. A cluster that `has_one_user` need not check authors. Raises CliError."""
+    """Reads the namespace's inventory from the cluster. Changes nothing, and reads no Secrets. Raises
+    CliError.
+
+    With `has_one_user`, the cluster need not check the authors of faults.
+    """
     if not re.fullmatch(DNS_LABEL, namespace):
         raise CliError(
             f"{namespace[:100]!r} is not the name of a namespace: use lower-case letters, digits and '-'"
         )
-    found = kube.find(f"/api/v1/namespaces/{namespace}")
-    if found is None:
+    namespace_object = kube.find(f"/api/v1/namespaces/{namespace}")
+    if namespace_object is None:
         raise CliError(f"there is no namespace {namespace} in {kube.origin}")
     objects, forbidden = [], []
     for kind, path in (_NEEDED | _HELPFUL).items():
@@ -101,12 +107,13 @@ def read_inventory(kube: Kube, namespace: str, *, has_one_user: bool = False) ->
             if error.http_status == 403:
                 forbidden.append(path.rpartition("/")[2])
             continue
-        objects += [{**each, "kind": kind} for each in items]
-    inventory = inventory_of(found, objects, forbidden)
+        objects += [{**manifest, "kind": kind} for manifest in items]
+    inventory = inventory_of(namespace_object, objects, forbidden)
     return replace(inventory, checks_authors=has_one_user or _checks_authors(kube))
 
 
 def _checks_authors(kube: Kube) -> bool | None:
+    """Returns whether the cluster has the lab's admission policy, or None if the user may not read it."""
     try:
         return kube.find(f"{_POLICIES}/{POLICY_NAME}") is not None
     except ApiError as error:
@@ -116,31 +123,42 @@ def _checks_authors(kube: Kube) -> bool | None:
 
 
 def inventory_of(namespace: Object, objects: Sequence[Object], forbidden: Sequence[str] = ()) -> Inventory:
-    """`objects` are those of the namespace, and the nodes. `forbidden` names what could not be listed."""
+    """Builds the inventory from the namespace's objects and the cluster's nodes.
+
+    `forbidden` names the resources that the user may not list.
+    """
     name = namespace["metadata"]["name"]
 
     def of_kind(*kinds: str) -> list[Object]:
-        return [each for each in objects if each["kind"] in kinds]
+        return [manifest for manifest in objects if manifest["kind"] in kinds]
 
-    around = Surroundings(
+    context = Surroundings(
         services=of_kind("Service"),
-        config_maps={each["metadata"]["name"]: each.get("data") or {} for each in of_kind("ConfigMap")},
+        config_maps={
+            config_map["metadata"]["name"]: config_map.get("data") or {}
+            for config_map in of_kind("ConfigMap")
+        },
         budgets=of_kind("PodDisruptionBudget"),
-        clusters={each["metadata"]["name"]: each for each in of_kind("Cluster")},
-        zones={each["metadata"]["name"]: labels_of(each).get(ZONE_LABEL) for each in of_kind("Node")},
+        clusters={cluster["metadata"]["name"]: cluster for cluster in of_kind("Cluster")},
+        zones={node["metadata"]["name"]: labels_of(node).get(ZONE_LABEL) for node in of_kind("Node")},
     )
-    workloads, off_limits, left_out = [], list[Mapping[str, str]](), []
+    workloads: list[Workload] = []
+    off_limits: list[Mapping[str, str]] = []
+    left_out: list[str] = []
     for source in sources_of(of_kind(*BUILT_IN), of_kind("Pod")):
-        if why := _why_left_out(source, name):
-            left_out.append(f"{source.kind} {source.name} {why}")
+        if reason := _why_left_out(source, name):
+            left_out.append(f"{source.kind} {source.name} {reason}")
             off_limits += [source.labels] if source.replicas else []
         else:
-            workloads.append(workload_from(source, around))
+            workloads.append(workload_from(source, context))
     if forbidden:
         left_out.append(f"you may not list {', '.join(forbidden)}, so they were not considered")
-    routes = [route for each in of_kind(*ROUTES) for route in routes_of(each)]
-    services, entrances = {}, list[Entrance]()
-    for service in around.services:
+    routes: list[Route] = []
+    for route_object in of_kind(*ROUTES):
+        routes += routes_of(route_object)
+    services: dict[str, list[Workload]] = {}
+    entrances: list[Entrance] = []
+    for service in context.services:
         if targets := behind(service, workloads):
             services[service["metadata"]["name"]] = targets
             entrances += entrances_of(service, targets[0], routes)
@@ -151,9 +169,9 @@ def inventory_of(namespace: Object, objects: Sequence[Object], forbidden: Sequen
         entrances=tuple(entrances),
         services=services,
         calls={
-            each: _called_by(each, name, services)
-            for each in workloads
-            if each.purpose in ("service", "pooler")
+            workload: _called_by(workload, name, services)
+            for workload in workloads
+            if workload.purpose in ("service", "pooler")
         },
         off_limits=tuple(off_limits),
         left_out=tuple(left_out),
@@ -162,6 +180,7 @@ def inventory_of(namespace: Object, objects: Sequence[Object], forbidden: Sequen
 
 
 def _why_left_out(source: Source, namespace: str) -> str:
+    """Returns why faults cannot hit the controller's pods, as the end of a sentence; empty if they can."""
     if source.labels.keys() & {SYSTEM_KIND, SCENARIO}:
         return "was made by the lab"
     if source.replicas == 0:
@@ -180,12 +199,16 @@ def _called_by(
 ) -> list[Workload]:
     called: list[Workload] = []
     for host in sorted(caller.hosts):
-        parts = host.removesuffix(".").removesuffix(".cluster.local").removesuffix(".svc").split(".")
-        if len(parts) > 1 and parts[-1] == namespace:
-            parts.pop()
-        if len(parts) == 1 or (len(parts) == 2 and re.search(r"-\d+$", parts[0])):  # a Service, or its pod
-            called += services.get(parts[-1], ())
+        labels = host.removesuffix(".").removesuffix(".cluster.local").removesuffix(".svc").split(".")
+        if len(labels) > 1 and labels[-1] == namespace:
+            labels.pop()
+        if len(labels) == 1 or (len(labels) == 2 and re.search(r"-\d+$", labels[0])):  # a Service, or its pod
+            called += services.get(labels[-1], ())
     # An address that is built into the image does not show, but `orders-db` is the store of `orders`.
     for workloads in services.values():
-        called += [each for each in workloads if each.store and each.name.rpartition("-")[0] == caller.name]
-    return [each for each in dict.fromkeys(called) if each is not caller]
+        called += [
+            workload
+            for workload in workloads
+            if workload.store and workload.name.rpartition("-")[0] == caller.name
+        ]
+    return [workload for workload in dict.fromkeys(called) if workload is not caller]

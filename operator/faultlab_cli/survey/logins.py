@@ -1,4 +1,4 @@
-"""Whether a store asks for a login, and which Secret has one in the form that the lab reads. Pure."""
+"""Finds out whether a store needs a login, and which Secret has one in the form that the lab reads."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -22,13 +22,15 @@ _TLS: Final = re.compile(
 
 
 class Login(NamedTuple):
+    """The login that a store needs, as far as its settings show it."""
+
     required: bool = False
-    """False also where the settings do not show it."""
+    """Whether a login is needed. It is also False if the settings do not show it."""
     user: str = ""
     secret: str | None = None
     """A Secret with the keys `username` and `password`."""
     database: str | None = None
-    """One in which that user may create a table, if it is not the default."""
+    """A database in which the user may create a table, if it is not the default one."""
     needs_tls: bool = False
 
 
@@ -37,9 +39,10 @@ def login_of(speaks: str | None, container: Object, files: str) -> Login:
     if speaks not in _PASSWORD:
         return Login()
     passwords = [
-        each
-        for each in container.get("env") or ()
-        if _PASSWORD[speaks].fullmatch(each["name"]) and (each.get("value") or each.get("valueFrom"))
+        variable
+        for variable in container.get("env") or ()
+        if _PASSWORD[speaks].fullmatch(variable["name"])
+        and (variable.get("value") or variable.get("valueFrom"))
     ]
     secret = _login_secret(passwords, container)
     if speaks == "postgres":
@@ -55,18 +58,21 @@ def _postgres_login(container: Object, secret: str | None, *, has_password: bool
     env = variables(container)
     user = env.get("POSTGRES_USER") or env.get("POSTGRESQL_USERNAME") or "postgres"
     database = env.get("POSTGRES_DB") or env.get("POSTGRES_DATABASE") or env.get("POSTGRESQL_DATABASE")
-    trusts = env.get("POSTGRES_HOST_AUTH_METHOD") == "trust"
+    trusts_everyone = env.get("POSTGRES_HOST_AUTH_METHOD") == "trust"
     # The official image does not start without a password, so a Secret among its variables has one.
-    from_secret = any("secretRef" in each for each in container.get("envFrom") or ())
+    from_secret = any("secretRef" in source for source in container.get("envFrom") or ())
     managed = any(name.startswith("PATRONI_") for name in env)
-    required = user != "postgres" or (not trusts and (has_password or from_secret or managed))
+    required = user != "postgres" or (not trusts_everyone and (has_password or from_secret or managed))
     return Login(required, user, secret, database)
 
 
 def cloudnativepg_login(name: str, cluster: Object) -> Login:
-    """The owner of the application's database. `cluster` is empty if the Cluster could not be read."""
+    """Returns the login of the owner of the application's database.
+
+    `cluster` is empty if it was not readable.
+    """
     methods = ((cluster.get("spec") or {}).get("bootstrap") or {}).values()
-    bootstrap: Object = next((each for each in methods if isinstance(each, Mapping)), {})
+    bootstrap: Object = next((method for method in methods if isinstance(method, Mapping)), {})
     secret = (bootstrap.get("secret") or {}).get("name") or f"{name}-app"
     return Login(True, bootstrap.get("owner") or "app", secret, bootstrap.get("database") or "app")
 
@@ -77,7 +83,7 @@ def _login_secret(passwords: Sequence[Object], container: Object) -> str | None:
         name, key = _secret_key(password)
         # Zalando's operator sets PGPASSWORD_SUPERUSER, and writes both keys.
         has_user = password["name"] == "PGPASSWORD_SUPERUSER" or any(
-            _secret_key(each) == (name, "username") for each in container["env"]
+            _secret_key(variable) == (name, "username") for variable in container["env"]
         )
         if name and key == "password" and has_user:
             return name
@@ -85,5 +91,6 @@ def _login_secret(passwords: Sequence[Object], container: Object) -> str | None:
 
 
 def _secret_key(variable: Object) -> tuple[str, str]:
+    """Returns the name of the Secret and the key from which a variable comes, or two empty strings."""
     reference = (variable.get("valueFrom") or {}).get("secretKeyRef") or {}
     return reference.get("name", ""), reference.get("key", "")

@@ -16,22 +16,25 @@ from faultlab_operator.common.formatting import counted
 
 
 class _Dumper(yaml.SafeDumper):
-    """Repeats what scenarios share, so that each can be edited or copied by itself."""
+    """Writes no YAML aliases, so that each scenario can be edited or copied by itself."""
 
     def ignore_aliases(self, _data: Any) -> bool:
         return True
 
 
 def write_plan(plan: Plan, file: Path, *, overwrite: bool) -> None:
-    """Raises CliError."""
+    """Writes the plan's scenarios to the file.
+
+    Raises CliError if it exists without `overwrite`, or on an error.
+    """
     header = (
         "# Proposed by `faultlab try`; change the bounds to what you promise your users.\n"
         "# The scenarios share their pods, so use `faultlab run`, which takes one after the other.\n"
     )
     text = yaml.dump_all(plan.scenarios, Dumper=_Dumper, sort_keys=False, default_flow_style=None, width=110)
     try:
-        with file.open("w" if overwrite else "x", encoding="utf-8") as opened:
-            opened.write(header + text)
+        with file.open("w" if overwrite else "x", encoding="utf-8") as stream:
+            stream.write(header + text)
     except FileExistsError as error:
         raise CliError(f"{file} exists: choose another with --out, or replace it with --force") from error
     except OSError as error:
@@ -39,28 +42,35 @@ def write_plan(plan: Plan, file: Path, *, overwrite: bool) -> None:
 
 
 def describe(inventory: Inventory, plan: Plan, file: Path, cluster_options: str) -> Iterator[str]:
-    """Lines for the terminal. `cluster_options` select the same cluster in other commands."""
+    """Yields the lines that `faultlab try` prints.
+
+    `cluster_options` select the same cluster in other commands.
+    """
     yield f"In namespace {inventory.namespace}:"
-    width = max(len(each.name) for each in inventory.workloads)
-    kinds = max(len(each.kind) for each in inventory.workloads)
-    for each in inventory.workloads:
-        what = each.store.title if each.store else each.image.rpartition("/")[2].partition("@")[0]
-        if each.container and len(each.containers) > 1:
-            what += f", in container {each.container}"
-        if called := inventory.calls.get(each):
-            what += f", calls {', '.join(other.name for other in called)}"
-        yield f"  {each.name:{width}}  {each.kind:{kinds}}  {each.ready}/{each.replicas} ready  {what}"
-    for each in plan.members:
-        if each.container is None:
-            choices = " or ".join(each.containers)
+    width = max(len(workload.name) for workload in inventory.workloads)
+    kind_width = max(len(workload.kind) for workload in inventory.workloads)
+    for workload in inventory.workloads:
+        if workload.store:
+            description = workload.store.title
+        else:
+            description = workload.image.rpartition("/")[2].partition("@")[0]
+        if workload.container and len(workload.containers) > 1:
+            description += f", in container {workload.container}"
+        if called := inventory.calls.get(workload):
+            description += f", calls {', '.join(other.name for other in called)}"
+        readiness = f"{workload.ready}/{workload.replicas} ready"
+        yield f"  {workload.name:{width}}  {workload.kind:{kind_width}}  {readiness}  {description}"
+    for member in plan.members:
+        if member.container is None:
+            choices = " or ".join(member.containers)
             yield (
-                f"  The lab cannot tell which container of {each.name} serves ({choices}): "
+                f"  The lab cannot tell which container of {member.name} serves ({choices}): "
                 "write `container: NAME` in the faults that kill or starve it."
             )
-    if entrance := plan.entrance:
-        yield f"The load goes to {_entrance(entrance)} (--service chooses another)."
+    if port := plan.entrance:
+        yield f"The load goes to {_entrance(port)} (--service chooses another)."
     yield "\nWhat to test:"
-    width = max(len(each["metadata"]["name"]) for each in plan.scenarios)
+    width = max(len(scenario["metadata"]["name"]) for scenario in plan.scenarios)
     for scenario in plan.scenarios:
         spec = scenario["spec"]
         yield f"  {scenario['metadata']['name']:{width}}  {spec['title']}. {spec['description']}"
@@ -94,7 +104,7 @@ def _expectation(expect: Document) -> str:
         return "no failed request"
     if (expect["check"], expect.get("atMost")) == ("restarts", "0"):
         return "no restart"
-    words: dict[str, Callable[[Any], str]] = {
+    formatters: dict[str, Callable[[Any], str]] = {
         "readyEndpoints": lambda bound: f"at least {counted(int(bound), 'ready endpoint')}",
         "restarts": lambda bound: f"at most {counted(int(bound), 'restart')}",
         "errorRate": lambda bound: f"at most {float(bound):.0%} errors".replace("%", " %"),
@@ -102,4 +112,4 @@ def _expectation(expect: Document) -> str:
         "recovered": "back to normal within {}".format,
         "acknowledgedWritesKept": lambda _: "no acknowledged write lost",
     }
-    return words[expect["check"]](expect.get("atMost") or expect.get("atLeast"))
+    return formatters[expect["check"]](expect.get("atMost") or expect.get("atLeast"))

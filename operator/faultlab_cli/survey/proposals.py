@@ -1,8 +1,9 @@
-"""Decides where the load goes and which pods belong to the system, and accounts for all the rest. Pure."""
+"""Decides where the load goes and which pods belong to the system, and explains what is left out."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Final
 
 from faultlab.contract.labels import CHAOS
@@ -24,7 +25,7 @@ from faultlab_operator.systems.existing.resource import MOST_MEMBERS
 
 _LOGIN: Final = re.compile(r"([^=]+)=([a-z0-9](?:[-a-z0-9.]{0,251}[a-z0-9])?)")
 _RECONNECT_EVERY: Final = "2s"
-"""Several times within a fault."""
+"""How often the load's users reconnect: several times within a fault."""
 _TOO_MANY: Final = f"does not fit: a system has at most {MOST_MEMBERS} pods"
 _NOT_UNDER_TEST: Final = {
     "load generator": "makes load itself, and serves no users",
@@ -34,8 +35,10 @@ _NOT_UNDER_TEST: Final = {
 
 @dataclass
 class Plan:
+    """The scenarios proposed for a namespace, with notes for the user."""
+
     entrance: Entrance | None = None
-    """Where the load goes; None if the scenarios load stores directly."""
+    """The port that gets the load; None if the scenarios load stores directly."""
     scenarios: list[Document] = field(default_factory=list)
     members: list[Workload] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)
@@ -45,21 +48,23 @@ class Plan:
 
 
 def plan_for(inventory: Inventory, service: str | None = None, logins: Sequence[str] = ()) -> Plan:
-    """`service` is NAME or NAME:PORT, and each of `logins` STORE=SECRET. Raises CliError where there is
-    nothing to test."""
+    """Proposes scenarios for the inventory. Raises CliError if there is nothing to test.
+
+    `service` is NAME or NAME:PORT, and each of `logins` is STORE=SECRET.
+    """
     secrets = _secrets(inventory, logins)
     plan = Plan(remarks=list(inventory.left_out))
-    entrance = _named_entrance(inventory, service) if service else _best_entrance(inventory)
-    if entrance is None:
+    port = _named_entrance(inventory, service) if service else _best_entrance(inventory)
+    if port is None:
         _add_stores(plan, inventory, stores_in(inventory), secrets)
-    elif stores := _stores_behind(entrance, inventory):
+    elif stores := _stores_behind(port, inventory):
         _add_stores(plan, inventory, stores, secrets)
     else:
-        _add_service(plan, inventory, entrance)
+        _add_service(plan, inventory, port)
     if not plan.scenarios:
         raise CliError(
             f"found nothing to test in namespace {inventory.namespace}: expected pods behind a Service for "
-            "HTTP, or a Redis, etcd or PostgreSQL" + "".join(f"\n  {each}" for each in plan.remarks)
+            "HTTP, or a Redis, etcd or PostgreSQL" + "".join(f"\n  {remark}" for remark in plan.remarks)
         )
     number_duplicates(plan.scenarios)
     plan.needs[:0] = _consents(plan, inventory)
@@ -69,7 +74,7 @@ def plan_for(inventory: Inventory, service: str | None = None, logins: Sequence[
             "load's pod, and UDP ports 32768-60999 in both directions among these pods and the load. "
             "Otherwise partitions and network faults are refused, because their probes cannot pass."
         )
-    if unready := [each.name for each in plan.members if each.ready < each.replicas]:
+    if unready := [member.name for member in plan.members if member.ready < member.replicas]:
         plan.needs.append(
             f"A scenario begins when all pods are ready; those of {names(unready)} are not yet."
         )
@@ -78,7 +83,7 @@ def plan_for(inventory: Inventory, service: str | None = None, logins: Sequence[
 
 def _policies_on(workloads: Sequence[Workload], inventory: Inventory) -> list[str]:
     """Returns the names of the NetworkPolicies that select a pod of these workloads."""
-    pods = [pod for workload in workloads for pod in workload.pods]
+    pods = list(chain.from_iterable(workload.pods for workload in workloads))
     policies = []
     for policy in inventory.network_policies:
         selector = (policy.get("spec") or {}).get("podSelector") or {}
@@ -88,6 +93,7 @@ def _policies_on(workloads: Sequence[Workload], inventory: Inventory) -> list[st
 
 
 def _secrets(inventory: Inventory, logins: Sequence[str]) -> dict[str, str]:
+    """Parses `STORE=SECRET` options into the Secret's name by the store's name. Raises CliError."""
     stores, secrets = [name_of(group, inventory) for group in stores_in(inventory)], {}
     for login in logins:
         match = _LOGIN.fullmatch(login)
@@ -101,26 +107,29 @@ def _secrets(inventory: Inventory, logins: Sequence[str]) -> dict[str, str]:
 
 
 def _consents(plan: Plan, inventory: Inventory) -> Iterator[str]:
+    """Yields the instructions for the labels that the namespace still needs for these scenarios."""
     label = f"kubectl label namespace {inventory.namespace}"
     if not inventory.allows_faults:
         yield f"Allow faults there: {label} {CHAOS}=enabled"
-    removes_pods = any(each["spec"]["timeline"][0]["fault"]["kind"] == "PodFault" for each in plan.scenarios)
+    removes_pods = any(
+        manifest["spec"]["timeline"][0]["fault"]["kind"] == "PodFault" for manifest in plan.scenarios
+    )
     if removes_pods and not inventory.checks_authors and inventory.labels.get(CONSENT_LABEL) != "enabled":
         known = inventory.checks_authors is not None
-        when = "Allow" if known else f"Unless the cluster has the admission policy {POLICY_NAME}, allow"
-        yield f"{when} the lab to replace pods there: {label} {CONSENT_LABEL}=enabled"
+        prefix = "Allow" if known else f"Unless the cluster has the admission policy {POLICY_NAME}, allow"
+        yield f"{prefix} the lab to replace pods there: {label} {CONSENT_LABEL}=enabled"
 
 
 def _best_entrance(inventory: Inventory) -> Entrance | None:
-    """Among those that the default load can speak to, the one at which users arrive."""
+    """Returns the HTTP port at which users most likely arrive, or None if the default load can use none."""
     usable = [
-        each
-        for each in inventory.entrances
-        if each.protocol == "HTTP"
-        and each.workload.purpose == "service"
-        and each.workload.replicas <= MOST_MEMBERS
+        port
+        for port in inventory.entrances
+        if port.protocol == "HTTP"
+        and port.workload.purpose == "service"
+        and port.workload.replicas <= MOST_MEMBERS
     ]
-    fronts = {each.workload for each in usable}
+    fronts = {port.workload for port in usable}
 
     def evidence(entrance: Entrance) -> tuple[int, ...]:
         workload = entrance.workload
@@ -141,17 +150,17 @@ def _best_entrance(inventory: Inventory) -> Entrance | None:
 
 def _named_entrance(inventory: Inventory, wanted: str) -> Entrance:
     ranked = sorted(
-        inventory.entrances, key=lambda each: (each.protocol != "HTTP", each.protocol == "metrics")
+        inventory.entrances, key=lambda port: (port.protocol != "HTTP", port.protocol == "metrics")
     )
-    for each in ranked:
-        if wanted in (each.service, f"{each.service}:{each.port}"):
-            return each
-    known = ", ".join(f"{each.service}:{each.port}" for each in ranked) or "there is none"
+    for port in ranked:
+        if wanted in (port.service, f"{port.service}:{port.port}"):
+            return port
+    known = ", ".join(f"{port.service}:{port.port}" for port in ranked) or "there is none"
     raise CliError(f"--service {wanted}: expected a Service in front of a workload ({known})")
 
 
 def _stores_behind(entrance: Entrance, inventory: Inventory) -> list[list[Workload]]:
-    """The stores that the lab can load itself, if the Service leads to one or to its pooler."""
+    """Returns the stores that the lab can load directly, if the port leads to a store or to its pooler."""
     if entrance.workload.purpose not in ("store", "pooler"):
         return []
     stores = [group for group in stores_in(inventory) if group[0].store and group[0].store.speaks]
@@ -164,8 +173,8 @@ def _add_stores(
     plan: Plan, inventory: Inventory, stores: Sequence[Sequence[Workload]], secrets: Mapping[str, str]
 ) -> None:
     for group in stores:
-        if why := why_untestable(group, inventory, secrets):
-            plan.remarks.append(f"the store of {', '.join(each.name for each in group)} {why}")
+        if reason := why_untestable(group, inventory, secrets):
+            plan.remarks.append(f"the store of {', '.join(workload.name for workload in group)} {reason}")
             continue
         name = name_of(group, inventory)
         plan.members += group
@@ -176,9 +185,9 @@ def _add_stores(
             )
     if plan.scenarios:
         plan.needs.append("The load writes its own keys into the store, and leaves them there.")
-    for each in inventory.workloads:
-        if not any(each in group for group in stores):
-            plan.remarks.append(f"{each.title} {_why_unloaded(each, inventory)}")
+    for workload in inventory.workloads:
+        if not any(workload in group for group in stores):
+            plan.remarks.append(f"{workload.title} {_why_unloaded(workload, inventory)}")
 
 
 def _why_unloaded(workload: Workload, inventory: Inventory) -> str:
@@ -188,10 +197,10 @@ def _why_unloaded(workload: Workload, inventory: Inventory) -> str:
         return "is a pooler: the load connects to the store's own pods"
     if workload.replicas > MOST_MEMBERS:
         return _TOO_MANY
-    ports = [each for each in inventory.entrances if each.workload is workload and each.protocol != "metrics"]
+    ports = [port for port in inventory.entrances if port.workload is workload and port.protocol != "metrics"]
     if not ports:
         return "has no Service for its clients, so no load can reach it"
-    if workload.store or any(each.protocol == "HTTP" for each in ports):
+    if workload.store or any(port.protocol == "HTTP" for port in ports):
         return "is not behind the Service that you chose"
     option = f"--service {ports[0].service}:{ports[0].port}"
     if ports[0].protocol == "unknown":
@@ -220,10 +229,10 @@ def _add_service(plan: Plan, inventory: Inventory, entrance: Entrance) -> None:
         load = {"reconnectEvery": _RECONNECT_EVERY} if proposal.reconnects else {}
         plan.scenarios.append(scenario(inventory.namespace, proposal, entrance.service, system, load))
     plan.remarks += experiments.remarks
-    spared = [each for each in members if each not in experiments.hit]
-    if served := [each.name for each in spared if each.store or inventory.is_served(each)]:
+    spared = [member for member in members if member not in experiments.hit]
+    if served := [member.name for member in spared if member.store or inventory.is_served(member)]:
         plan.remarks.append(f"{names(served)}, to keep the list short: copy a scenario and change its target")
-    if workers := [each.name for each in spared if not each.store and not inventory.is_served(each)]:
+    if workers := [member.name for member in spared if not member.store and not inventory.is_served(member)]:
         plan.remarks.append(
             f"{names(workers)}: behind no Service, so a fault there would not show in requests"
         )
@@ -236,21 +245,24 @@ def _add_service(plan: Plan, inventory: Inventory, entrance: Entrance) -> None:
 
 
 def _members(plan: Plan, inventory: Inventory, front: Workload) -> list[Workload]:
-    """The front, then the stores and what it is known to call, for as long as they fit."""
+    """Returns the system's workloads: the front, then the stores and what the front calls, while they fit."""
     members, reached = [front], inventory.distances(front)
-    for each in sorted(inventory.workloads, key=lambda each: (each.store is None, each not in reached)):
-        if each is front:
+    for workload in sorted(
+        inventory.workloads, key=lambda workload: (workload.store is None, workload not in reached)
+    ):
+        if workload is front:
             continue
-        if why := _why_no_member(each, front, inventory):
-            plan.remarks.append(f"{each.title} {why}")
-        elif sum(member.replicas for member in (*members, each)) > MOST_MEMBERS:
-            plan.remarks.append(f"{each.title} {_TOO_MANY}")
+        if reason := _why_no_member(workload, front, inventory):
+            plan.remarks.append(f"{workload.title} {reason}")
+        elif sum(member.replicas for member in (*members, workload)) > MOST_MEMBERS:
+            plan.remarks.append(f"{workload.title} {_TOO_MANY}")
         else:
-            members.append(each)
+            members.append(workload)
     return members
 
 
 def _why_no_member(workload: Workload, front: Workload, inventory: Inventory) -> str:
+    """Returns why the workload is left out of the system, as the end of a sentence; empty if it belongs."""
     if workload.purpose in _NOT_UNDER_TEST:
         return _NOT_UNDER_TEST[workload.purpose]
     if workload.store or inventory.is_served(workload):
@@ -263,12 +275,20 @@ def _why_no_member(workload: Workload, front: Workload, inventory: Inventory) ->
 
 
 def _selectable(plan: Plan, inventory: Inventory, wanted: Sequence[Workload]) -> list[Workload]:
-    """As many of the workloads as one selector can tell from all other pods, always with the first."""
+    """Returns as many of the workloads as one selector can tell from all other pods, the first included.
+
+    Adds a remark to the plan for each workload that is dropped.
+    """
     front = wanted[0]
-    sharing = [[each for each in wanted if key in each.labels] for key in sorted(front.labels)]
+    sharing: list[list[Workload]] = []  # For each label of the front, the workloads that have it too.
+    for key in sorted(front.labels):
+        with_label = [workload for workload in wanted if key in workload.labels]
+        sharing.append(with_label)
     choices = [list(wanted), *sorted(sharing, key=len, reverse=True), [front]]
-    members = next((each for each in choices if service_selector(each, inventory)), [])
-    for each in wanted:
-        if each not in members:
-            plan.remarks.append(f"{each.title} has no label that tells its pods from those that are left out")
+    members = next((choice for choice in choices if service_selector(choice, inventory)), [])
+    for workload in wanted:
+        if workload not in members:
+            plan.remarks.append(
+                f"{workload.title} has no label that tells its pods from those that are left out"
+            )
     return members

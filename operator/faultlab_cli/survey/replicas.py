@@ -7,6 +7,7 @@ their selectors differ only in a role or in the number of a shard.
 
 import re
 from collections.abc import Sequence
+from itertools import chain
 from typing import Final
 
 from faultlab_cli.survey.inventory import Inventory
@@ -21,32 +22,35 @@ _CLUSTER: Final = re.compile(r".+/cluster|cluster-name")
 
 
 def stores_in(inventory: Inventory) -> list[list[Workload]]:
-    """The workloads of each store, a primary's first."""
+    """Groups the workloads by the store that they make up. In each group the primary comes first."""
     groups: list[list[Workload]] = []
     for workload in inventory.workloads:
         if workload.store is None:
             continue
-        joined = [group for group in groups if any(_belong(workload, each, inventory) for each in group)]
+        joined = [group for group in groups if _joins(workload, group, inventory)]
         groups = [group for group in groups if group not in joined]
-        groups.append([*(each for group in joined for each in group), workload])
-    return [sorted(group, key=lambda each: (_is_replica(each), each.name)) for group in groups]
+        groups.append([*chain.from_iterable(joined), workload])
+    return [sorted(group, key=lambda member: (_is_replica(member), member.name)) for group in groups]
 
 
 def name_of(group: Sequence[Workload], inventory: Inventory) -> str:
-    """What the workloads' names begin with, unless another workload's name could mean the same."""
+    """Returns the common prefix of the workloads' names, or the first name if the prefix is ambiguous."""
     words = group[0].name.split("-")
-    while words and not all(_begins(each.name, "-".join(words)) for each in group):
+    while words and not all(_begins(member.name, "-".join(words)) for member in group):
         words.pop()
     name = "-".join(words)
-    taken = any(_begins(each.name, name) for each in inventory.workloads if each not in group)
+    taken = any(_begins(workload.name, name) for workload in inventory.workloads if workload not in group)
     return name if name and not taken else group[0].name
 
 
 def primary_elsewhere(group: Sequence[Workload], inventory: Inventory) -> str | None:
-    """The host outside the namespace from which these workloads replicate, if none of them leads."""
-    if any(not each.server or not each.server.peers or each.server.store.speaks == "etcd" for each in group):
-        return None
-    hosts = sorted({host for each in group if each.server for host in each.server.peers})
+    """Returns the host outside the namespace from which these workloads replicate, if none of them leads."""
+    peers: set[str] = set()
+    for member in group:
+        if not member.server or not member.server.peers or member.server.store.speaks == "etcd":
+            return None
+        peers |= member.server.peers
+    hosts = sorted(peers)
     foreign = [host for host in hosts if re.match(r"[a-z].*\.[a-z]", host) and not _resolve(host, inventory)]
     return hosts[0] if foreign == hosts else None
 
@@ -55,37 +59,46 @@ def _begins(name: str, prefix: str) -> bool:
     return f"{name}-".startswith(f"{prefix}-")
 
 
+def _joins(workload: Workload, group: Sequence[Workload], inventory: Inventory) -> bool:
+    """Returns whether the workload belongs to the same store as any member of the group."""
+    return any(_belong(workload, member, inventory) for member in group)
+
+
 def _belong(one: Workload, other: Workload, inventory: Inventory) -> bool:
     assert one.server is not None
     assert other.server is not None
-    ours, theirs = one.server.store, other.server.store
-    if (ours.speaks or ours.title) != (theirs.speaks or theirs.title):
+    first_store, second_store = one.server.store, other.server.store
+    if (first_store.speaks or first_store.title) != (second_store.speaks or second_store.title):
         return False
     if clusters := [key for key in one.labels if _CLUSTER.fullmatch(key) and key in other.labels]:
         return all(one.labels[key] == other.labels[key] for key in clusters)
-    named = _named_by(one, inventory), _named_by(other, inventory)
-    if other in named[0] or one in named[1]:
+    peers = _named_by(one, inventory), _named_by(other, inventory)
+    if other in peers[0] or one in peers[1]:
         return True
-    if any(named):
-        return False  # Settings know better than labels.
+    if any(peers):
+        return False  # Settings are stronger evidence than labels.
     if one.server.sharded and other.server.sharded:
         return _identity(one, numbered=True) == _identity(other, numbered=True)
     return _is_replica(one) != _is_replica(other) and _identity(one) == _identity(other)
 
 
 def _named_by(workload: Workload, inventory: Inventory) -> list[Workload]:
-    """The other workloads that its settings name, by one of their pods or by a Service."""
+    """Returns the other workloads that the workload's settings name, by one of their pods or by a Service."""
     assert workload.server is not None
-    found = [each for host in workload.server.peers for each in _resolve(host, inventory)]
-    return [each for each in found if each is not workload]
+    peers: list[Workload] = []
+    for host in workload.server.peers:
+        peers += _resolve(host, inventory)
+    return [peer for peer in peers if peer is not workload]
 
 
 def _resolve(host: str, inventory: Inventory) -> list[Workload]:
     name, *domain = host.split(".")
-    found = [each for each in inventory.workloads if re.fullmatch(rf"{each.name}-\d+", name) and domain]
+    workloads = [
+        workload for workload in inventory.workloads if re.fullmatch(rf"{workload.name}-\d+", name) and domain
+    ]
     if domain[:1] in ([], [inventory.namespace]):
-        found += inventory.services.get(name, ())[:1]
-    return found
+        workloads += inventory.services.get(name, ())[:1]
+    return workloads
 
 
 def _words(value: str) -> list[str]:
@@ -93,13 +106,16 @@ def _words(value: str) -> list[str]:
 
 
 def _is_replica(workload: Workload) -> bool:
-    """By a role in its labels, or at the end of its name: `read-cache` is no replica."""
+    """Returns whether the workload's name or a label ends in a replica's role.
+
+    `read-cache` is not a replica.
+    """
     values = (workload.name, *workload.labels.values())
     return any(_words(value)[-1] in _REPLICA for value in values)
 
 
 def _identity(workload: Workload, *, numbered: bool = False) -> set[tuple[str, ...]]:
-    """The labels that select it, less its role and, if `numbered`, less the number of its shard."""
+    """Returns the labels that select the workload, without its role and, if `numbered`, its shard number."""
     identity = set()
     for key, value in (workload.selector or workload.labels).items():
         words = [word for word in _words(value) if word not in _PRIMARY | _REPLICA]

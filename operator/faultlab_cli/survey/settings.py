@@ -26,12 +26,12 @@ def labels_of(obj: Object) -> Mapping[str, str]:
 
 
 def program_of(container: Object) -> str:
-    """The last part of its image's name."""
+    """Returns the name of the container's image, without registry, path, tag and digest."""
     return re.split("[:@]", container.get("image", "").rpartition("/")[2])[0]
 
 
 def declared_ports(container: Object) -> list[int]:
-    return [each["containerPort"] for each in container.get("ports") or ()]
+    return [port["containerPort"] for port in container.get("ports") or ()]
 
 
 def probes_of(container: Object) -> list[Object]:
@@ -45,15 +45,18 @@ def command_line(container: Object) -> str:
 
 
 def variables(container: Object) -> dict[str, str]:
-    """Its environment. A variable from a Secret is there, and empty."""
-    return {each["name"]: each.get("value") or "" for each in container.get("env") or ()}
+    """Returns the container's environment. A variable from a Secret is included, with an empty value."""
+    return {variable["name"]: variable.get("value") or "" for variable in container.get("env") or ()}
 
 
 def with_config(pod: Object, config_maps: ConfigMaps) -> Object:
-    """A copy of the pod in which the variables from ConfigMaps have their values."""
+    """Returns a copy of the pod in which the variables from ConfigMaps have their values."""
     spec = dict(pod["spec"])
     for field in ("containers", "initContainers"):
-        spec[field] = [{**each, "env": list(_resolved(each, config_maps))} for each in spec.get(field) or ()]
+        spec[field] = [
+            {**container, "env": list(_resolved(container, config_maps))}
+            for container in spec.get(field) or ()
+        ]
     return {**pod, "spec": spec}
 
 
@@ -70,16 +73,17 @@ def _resolved(container: Object, config_maps: ConfigMaps) -> Iterator[Object]:
 
 
 def mounted_text(pod: Object, config_maps: ConfigMaps) -> str:
-    """The files of the ConfigMaps among its volumes, without the lines that are comments."""
-    names = [(each.get("configMap") or {}).get("name", "") for each in pod["spec"].get("volumes") or ()]
-    lines = [
-        line for name in names for text in config_maps.get(name, {}).values() for line in text.splitlines()
-    ]
+    """Returns the text of the ConfigMaps among the pod's volumes, without comment lines."""
+    lines: list[str] = []
+    for volume in pod["spec"].get("volumes") or ():
+        name = (volume.get("configMap") or {}).get("name", "")
+        for text in config_maps.get(name, {}).values():
+            lines += text.splitlines()
     return "\n".join(line for line in lines if not line.lstrip().startswith("#"))
 
 
 def hosts_named(pod: Object, files: str) -> frozenset[str]:
-    """What looks like a host in its command lines, its variables and these files."""
+    """Returns what looks like a host name in the pod's command lines, its variables and the text `files`."""
     texts, hosts = [files], set[str]()
     for container in containers_of(pod):
         texts.append(command_line(container))

@@ -1,4 +1,4 @@
-"""Proposes to crash each store's leader under the lab's own load, where there is no service to load. Pure."""
+"""Proposes to crash each store's leader under the lab's own load, if there is no service to load."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -32,11 +32,11 @@ def why_untestable(group: Sequence[Workload], inventory: Inventory, logins: Mapp
         return f"is {store.title}, which the lab can test only through a service that uses it"
     if store_selector(group, inventory) is None:
         return "has no label that selects its pods and no others: give them one"
-    if len({each.server.port for each in group if each.server}) > 1:
+    if len({member.server.port for member in group if member.server}) > 1:
         return "listens on different ports, and a system has one"
-    if sum(each.replicas for each in group) > MOST_MEMBERS:
+    if sum(member.replicas for member in group) > MOST_MEMBERS:
         return f"does not fit: a system has at most {MOST_MEMBERS} pods"
-    if not all(each.restarts_containers for each in group):
+    if not all(member.restarts_containers for member in group):
         return "would not start again after a kill, because of its restartPolicy"
     if host := primary_elsewhere(group, inventory):
         return f"is a replica of {host}, which is not in this namespace"
@@ -63,15 +63,17 @@ def _are_unrelated_copies(group: Sequence[Workload]) -> bool:
 
 
 def store_scenario(group: Sequence[Workload], inventory: Inventory, logins: Mapping[str, str]) -> Document:
+    """Builds the Scenario that kills the leader of the store that these workloads make up."""
     name, server, login = name_of(group, inventory), group[0].server, group[0].login
     assert server is not None
     store = server.store
-    parts = f" Its pods are those of {names([each.name for each in group])}." if len(group) > 1 else ""
-    volume = "" if group[0].has_volume else " It has no persistent volume, so it may come back empty."
+    member_names = [member.name for member in group]
+    pods_note = f" Its pods are those of {names(member_names)}." if len(group) > 1 else ""
+    volume_note = "" if group[0].has_volume else " It has no persistent volume, so it may come back empty."
     proposal = Proposal(
         f"kill-{name}",
         f"Kill the leader of {name}",
-        f"No write that {store.title} has acknowledged should be lost in a crash.{parts}{volume}",
+        f"No write that {store.title} has acknowledged should be lost in a crash.{pods_note}{volume_note}",
         fault("ProcessFault", target={"role": "leader"}, **container_field(group), action="kill"),
         ({"check": "acknowledgedWritesKept"},),
         extra_s=group[0].ready_after_s or 0,

@@ -1,6 +1,6 @@
-"""Recognises a store in a pod's template: its container, its port, and whom it replicates. Pure.
+"""Recognises a store in a pod's template: its container, its port, and its peers. Does no I/O.
 
-An image's name is only one piece of evidence, since many teams build their own: see `_store`.
+An image's name is only one piece of evidence, since many teams build their own: see `_identify_store`.
 """
 
 import re
@@ -28,12 +28,14 @@ Object = Mapping[str, Any]
 
 
 class Store(NamedTuple):
+    """A kind of store that the lab can recognise, such as Redis."""
+
     title: str
     use: Literal["cache", "database", "broker"]
     port: int
-    """Its default port for clients."""
+    """The default port for clients."""
     speaks: str | None = None
-    """The protocol in which the lab can load and judge it directly."""
+    """The protocol in which the lab can load and judge the store directly, if any."""
 
 
 class Server(NamedTuple):
@@ -50,12 +52,12 @@ class Server(NamedTuple):
 
 
 class _Signs(NamedTuple):
-    """Patterns by which a store is known."""
+    """The regular expressions by which a store is recognised."""
 
     image: str
     """The last part of the image's name."""
     program: str = ""
-    """The server's."""
+    """The name of the server's executable."""
     settings: str = ""
     """Variables that the server reads and its clients do not."""
 
@@ -117,12 +119,16 @@ def server_in(template: Object, services: Sequence[Object], files: str = "") -> 
     `files` is the text of the pod's mounted ConfigMaps.
     """
     ports, serving = serving_ports(template, services), serving_container(template, services)
-    found = []
-    for each in containers_of(template):
-        own = declared_ports(each) or (ports if each["name"] == serving else ())
-        if store := _store(each, own):
-            found.append(_server(each, store, template, own, files))
-    served = [each for each in found if not ports or each.port in ports or each.container == serving]
+    servers = []
+    for container_in_pod in containers_of(template):
+        container_ports = declared_ports(container_in_pod) or (
+            ports if container_in_pod["name"] == serving else ()
+        )
+        if store := _store(container_in_pod, container_ports):
+            servers.append(_server(container_in_pod, store, template, container_ports, files))
+    served = [
+        server for server in servers if not ports or server.port in ports or server.container == serving
+    ]
 
     def evidence(server: Server) -> tuple[bool, bool, bool]:
         """Scripts and health checks often run beside a store in its own image."""
@@ -130,17 +136,17 @@ def server_in(template: Object, services: Sequence[Object], files: str = "") -> 
         has_the_port = server.port in (ports or (server.store.port,))
         return starts_a_server(container), has_the_port, has_the_port and bool(container.get("ports"))
 
-    best = max(served, key=lambda each: (evidence(each), each.container == serving), default=None)
+    best = max(served, key=lambda server: (evidence(server), server.container == serving), default=None)
     if best is None:
         return None
     runs_it, has_the_port, declares_it = evidence(best)
-    has_rival = any(evidence(each) == evidence(best) for each in served if each is not best)
+    has_rival = any(evidence(server) == evidence(best) for server in served if server is not best)
     is_evident = has_the_port if ports else runs_it or declares_it
     return best._replace(is_guess=has_rival or not is_evident)
 
 
 def attends_a_store(container: Object) -> bool:
-    """Whether it runs in a store's image and is not the store, as a Sentinel or a client."""
+    """Returns whether the container has a store's image but is not the store, like a Sentinel or a client."""
     return _known_by("image", [program_of(container)]) is not None and _is_helper(container)
 
 
@@ -151,7 +157,7 @@ def _store(container: Object, ports: Sequence[int]) -> Store | None:
     """
     if _is_helper(container) or vocabulary.is_called(vocabulary.TOOL, container):
         return None
-    started = _known_by("program", [each.program for each in commands_of(container)])
+    started = _known_by("program", [command.program for command in commands_of(container)])
     if started and WEB_PORTS.isdisjoint(ports):
         return started
     if vocabulary.is_pooler(container):
@@ -183,37 +189,45 @@ def _known_by_port(ports: Sequence[int]) -> Store | None:
 
 
 def _known_by(sign: Literal["image", "program", "settings"], names: Sequence[str]) -> Store | None:
-    for store, signs in _STORES.items():
-        if any(name and re.fullmatch(getattr(signs, sign), name) for name in names):
+    for store, patterns in _STORES.items():
+        if any(name and re.fullmatch(getattr(patterns, sign), name) for name in names):
             return store
     return None
 
 
 def _is_helper(container: Object) -> bool:
-    """Whether it runs a Sentinel or a client, or only idles, instead of its image's server."""
+    """Returns whether the container runs a Sentinel or a client, or only idles, instead of a server."""
     if declared_ports(container) == [26379] or "--sentinel" in (container.get("args") or ()):
         return True
     commands = commands_of(container)
     if not commands or starts_a_server(container):
         return False
-    return any(map(is_sentinel, commands)) or all(_NO_SERVERS.fullmatch(each.program) for each in commands)
+    return any(map(is_sentinel, commands)) or all(
+        _NO_SERVERS.fullmatch(command.program) for command in commands
+    )
 
 
 def _server(container: Object, store: Store, template: Object, ports: Sequence[int], files: str) -> Server:
-    own = "\n".join(_settings(container))
+    own_settings = "\n".join(_settings(container))
     # A replica's first copy is often made by an init container.
-    first = [line for each in template["spec"].get("initContainers") or () for line in _settings(each)]
-    settings = "\n".join([own, *first])
-    peers = {host for pattern in _PRIMARY for host in re.findall(pattern, settings)}
+    init_settings: list[str] = []
+    for init_container in template["spec"].get("initContainers") or ():
+        init_settings += _settings(init_container)
+    settings = "\n".join([own_settings, *init_settings])
+    peers: set[str] = set()
+    for pattern in _PRIMARY:
+        peers.update(re.findall(pattern, settings))
     peers.update(re.findall(rf"^(?:replicaof|slaveof) +{_HOST}", files, re.MULTILINE))
-    for members in re.findall(r"initial.cluster[ =](\S+)", own, re.IGNORECASE):
+    for members in re.findall(r"initial.cluster[ =](\S+)", own_settings, re.IGNORECASE):
         peers.update(re.findall(f"://{_HOST}", members))
-    sharded = re.search(r"cluster-enabled[ =]yes", f"{own}\n{files}") is not None
-    return Server(store, container["name"], _port(container, store, own, ports), frozenset(peers), sharded)
+    sharded = re.search(r"cluster-enabled[ =]yes", f"{own_settings}\n{files}") is not None
+    return Server(
+        store, container["name"], _port(container, store, own_settings, ports), frozenset(peers), sharded
+    )
 
 
 def _settings(container: Object) -> Iterator[str]:
-    """Its command line, and each variable of its environment as NAME=value."""
+    """Yields the container's command line, and each variable of its environment as NAME=value."""
     yield command_line(container)
     yield from (f"{name}={value}" for name, value in variables(container).items())
 
@@ -222,7 +236,7 @@ def _port(container: Object, store: Store, settings: str, ports: Sequence[int]) 
     declared = declared_ports(container)
     if store.port in declared:
         return store.port
-    written = (int(number) for number in _PORT.findall(settings))
+    configured = (int(number) for number in _PORT.findall(settings))
     # A Service may lead to a proxy beside the store, unless nothing else shows what the container is.
     served = () if store.port in ports or _known_by("image", [program_of(container)]) else ports
-    return next((port for port in (*written, *declared, *served) if 0 < port < 65536), store.port)
+    return next((port for port in (*configured, *declared, *served) if 0 < port < 65536), store.port)

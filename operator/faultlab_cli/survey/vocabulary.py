@@ -11,7 +11,7 @@ from faultlab_cli.survey.settings import WEB_PORTS, declared_ports, program_of, 
 
 
 def _words(pattern: str) -> re.Pattern[str]:
-    """Matches whole words of a name, also where `service` is written onto their end."""
+    """Compiles a regex for whole words of a name, which may have `service` or `svc` appended."""
     return re.compile(rf"(?:^|[-_.])(?:{pattern})(?:service|svc)?(?:$|[-_.])")
 
 
@@ -32,7 +32,7 @@ OPTIONAL: Final = _words(
 PAYMENT: Final = _words("payments?|billing")
 CACHE: Final = _words("caches?|memcached")
 STATE: Final = _words("sessions?|carts?|baskets?|queues?|jobs?|locks?|broker|db|store|state")
-"""What a Redis is called that has the only copy of its data."""
+"""Matches the names of a Redis that has the only copy of its data."""
 
 _POOLER: Final = _words(
     "pgbouncer|pgpool2?|pgcat|odyssey|pooler|proxysql|maxscale|mysql-router|mongos|twemproxy|nutcracker"
@@ -41,7 +41,7 @@ _PROXY: Final = _words("haproxy|envoy|proxy|toxiproxy|cloudsql|socat|stunnel")
 
 
 def is_called(pattern: re.Pattern[str], container: Mapping[str, Any]) -> bool:
-    """Goes by the container's name and that of its image."""
+    """Returns whether the pattern matches the container's name or that of its image."""
     return any(pattern.search(name) for name in (container.get("name", ""), program_of(container)))
 
 
@@ -51,5 +51,5 @@ def is_pooler(container: Mapping[str, Any]) -> bool:
 
 
 def is_proxy(container: Mapping[str, Any]) -> bool:
-    """Whether it passes connections on, so that a store's port says nothing about it."""
+    """Returns whether the container forwards connections, so that a store's port says nothing about it."""
     return is_pooler(container) or is_called(_PROXY, container)

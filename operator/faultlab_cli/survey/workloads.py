@@ -1,8 +1,9 @@
-"""Describes the pods of one controller, whichever it is. Pure."""
+"""Describes the pods of one controller of any kind. Does no I/O."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any, Final, Literal, NamedTuple
 
 from faultlab_cli.survey import vocabulary
@@ -33,30 +34,32 @@ _OF_ONE_RELEASE: Final = re.compile(r"(version|chart)$")
 
 @dataclass(frozen=True, eq=False)
 class Workload:
+    """The pods of one controller, and what their settings show about them."""
+
     kind: str
-    """That of its controller; Pod for a pod without one."""
+    """The kind of the controller, or Pod for a pod without one."""
     name: str
     replicas: int
     ready: int
     labels: Mapping[str, str]
-    """Those that all its pods have, and that their successors will have."""
+    """The labels that all pods have, and that their successors will have."""
     selector: Mapping[str, str]
     primary: Mapping[str, str]
     """The label that an operator has put on the pod that leads; empty if there is none."""
     pods: tuple[Object, ...] = field(repr=False)
-    """Its template, then the pods that exist."""
+    """The pod template, followed by the pods that exist."""
     containers: tuple[str, ...]
-    """With native sidecars, and those that were injected into its pods."""
+    """The containers' names, including native sidecars and containers injected into the pods."""
     container: str | None
-    """The one that serves; None if nothing shows which. `image` and `cores` are about the likeliest."""
+    """The container that serves; None if nothing shows which. `image` and `cores` describe the likeliest."""
     image: str
     purpose: Purpose
     server: Server | None
     login: Login
     hosts: frozenset[str]
-    """Those that its settings name."""
+    """The hosts that the workload's settings name."""
     cores: float
-    """The CPU that it requests in all pods together."""
+    """The CPU that the serving container requests, summed over all pods."""
     zones: frozenset[str]
     ready_after_s: int | None
     """How long its probes may take to find a new container ready; None without a readiness probe."""
@@ -87,14 +90,14 @@ class Source(NamedTuple):
     kind: str
     name: str
     template: Object
-    """For a controller that is not built in, one of its pods."""
+    """The pod template. For a controller that is not built in, it is one of its pods."""
     labels: Mapping[str, str]
     selector: Mapping[str, str]
     replicas: int
     ready: int
     pods: Sequence[Object]
     spec: Object
-    """The controller's, if it is built in."""
+    """The controller's spec if it is built in, otherwise empty."""
 
 
 class Surroundings(NamedTuple):
@@ -104,32 +107,45 @@ class Surroundings(NamedTuple):
     config_maps: ConfigMaps
     budgets: Sequence[Object]
     clusters: Mapping[str, Object]
-    """CloudNativePG's, by name."""
+    """CloudNativePG's Clusters, by name."""
     zones: Mapping[str, str | None]
-    """By node."""
+    """The zone of each node, by the node's name."""
 
 
 def sources_of(makers: Sequence[Object], pods: Sequence[Object]) -> Iterator[Source]:
-    """One for each of the built-in controllers `makers`, then one for each other controller of `pods`."""
+    """Yields each of the built-in controllers, and then each other controller that owns one of the pods."""
     owned: dict[tuple[str, str], list[Object]] = {}
     for pod in pods:
         has_ended = (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
         if not has_ended and not pod["metadata"].get("deletionTimestamp"):
             owner = workload_of(pod)
             owned.setdefault((owner.kind, owner.name), []).append(pod)
-    for maker in makers:
-        kind, name, spec = maker["kind"], maker["metadata"]["name"], maker["spec"]
-        status, own = maker.get("status") or {}, owned.pop((kind, name), [])
+    for manifest in makers:
+        kind, name, spec = manifest["kind"], manifest["metadata"]["name"], manifest["spec"]
+        status, own_pods = manifest.get("status") or {}, owned.pop((kind, name), [])
         replicas, ready = spec.get("replicas", 1), status.get("readyReplicas", 0)
         if kind == "DaemonSet":
-            replicas, ready = status.get("desiredNumberScheduled", len(own)), status.get("numberReady", 0)
+            replicas, ready = (
+                status.get("desiredNumberScheduled", len(own_pods)),
+                status.get("numberReady", 0),
+            )
         selector = spec["selector"].get("matchLabels") or {}
         template = spec["template"]
-        yield Source(kind, name, template, labels_of(template), selector, replicas, ready, own, spec)
-    for (kind, name), own in owned.items():
-        labels = _lasting_labels(own)
+        yield Source(kind, name, template, labels_of(template), selector, replicas, ready, own_pods, spec)
+    for (kind, name), own_pods in owned.items():
+        labels = _lasting_labels(own_pods)
         selector = {key: value for key, value in labels.items() if not _OF_ONE_RELEASE.search(key)}
-        yield Source(kind, name, own[0], labels, selector, len(own), sum(map(is_serving, own)), own, {})
+        yield Source(
+            kind,
+            name,
+            own_pods[0],
+            labels,
+            selector,
+            len(own_pods),
+            sum(map(is_serving, own_pods)),
+            own_pods,
+            {},
+        )
 
 
 def workload_from(source: Source, around: Surroundings) -> Workload:
@@ -148,7 +164,7 @@ def workload_from(source: Source, around: Surroundings) -> Workload:
         selector=source.selector,
         primary=_primary_label(source),
         pods=pods,
-        containers=tuple(dict.fromkeys(name for each in pods for name in container_names(each))),
+        containers=tuple(dict.fromkeys(chain.from_iterable(map(container_names, pods)))),
         container=evident if evident == container["name"] else None,
         image=container.get("image", ""),
         purpose="store" if server else _purpose(source.name, container),
@@ -190,8 +206,11 @@ def _zones(pods: Sequence[Object], around: Surroundings) -> frozenset[str]:
 def _has_volume(controller_spec: Object, pods: Sequence[Object]) -> bool:
     if controller_spec.get("volumeClaimTemplates"):
         return True
-    volumes = [volume for pod in pods for volume in pod["spec"].get("volumes") or ()]
-    return any("persistentVolumeClaim" in each or "hostPath" in each for each in volumes)
+    for pod in pods:
+        for volume in pod["spec"].get("volumes") or ():
+            if "persistentVolumeClaim" in volume or "hostPath" in volume:
+                return True
+    return False
 
 
 def _purpose(name: str, container: Object) -> Purpose:
@@ -206,8 +225,12 @@ def _lasting_labels(pods: Sequence[Object]) -> dict[str, str]:
     """Returns the labels that all pods have, except those that change at a failover or with a new pod."""
     labels = {}
     for key, value in labels_of(pods[0]).items():
-        moves = _ROLE.search(key) and value in (*_LEADS, *_FOLLOWS)
-        if not moves and not _OF_ONE_POD.search(key) and all(labels_of(x).get(key) == value for x in pods):
+        changes_at_failover = _ROLE.search(key) and value in (*_LEADS, *_FOLLOWS)
+        if (
+            not changes_at_failover
+            and not _OF_ONE_POD.search(key)
+            and all(labels_of(pod).get(key) == value for pod in pods)
+        ):
             labels[key] = value
     return labels
 
@@ -224,15 +247,17 @@ def _ready_after_s(container: Object) -> int | None:
     if not container.get("readinessProbe"):
         return None
     probes = [container[kind] for kind in ("startupProbe", "readinessProbe") if container.get(kind)]
-    delay: int = max(each.get("initialDelaySeconds", 0) for each in probes)
-    periods: int = sum(each.get("periodSeconds", 10) for each in probes)
+    delay: int = max(probe.get("initialDelaySeconds", 0) for probe in probes)
+    periods: int = sum(probe.get("periodSeconds", 10) for probe in probes)
     return delay + periods
 
 
 def _rolls(spec: Object) -> bool:
     strategy = spec.get("updateStrategy") or {}
-    holds_back = strategy.get("type") == "OnDelete" or (strategy.get("rollingUpdate") or {}).get("partition")
-    return bool(spec) and not spec.get("paused") and not holds_back
+    is_held_back = strategy.get("type") == "OnDelete" or (strategy.get("rollingUpdate") or {}).get(
+        "partition"
+    )
+    return bool(spec) and not spec.get("paused") and not is_held_back
 
 
 def covers(selector: Object | None, labels: Mapping[str, str]) -> bool:

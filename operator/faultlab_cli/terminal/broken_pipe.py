@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 EXIT_CLOSED = 141
-"""128 and SIGPIPE, as a shell says it of programs that this signal ends."""
+"""128 plus SIGPIPE, the exit code that a shell reports for a program ended by that signal."""
 
 
 class ReaderGone(Exception):
@@ -15,8 +15,10 @@ class ReaderGone(Exception):
 
 @contextmanager
 def detect_broken_pipe() -> Iterator[None]:
-    """Raises ReaderGone for a pipe that closed in the block: typer would end the process with 1 too. What is
-    left in buffers is then dropped, as the interpreter's own try at its end would complain."""
+    """Raises OutputClosed if the output pipe closes in the block, where typer would exit with 1.
+
+    Buffered output is then discarded, because the interpreter's final flush would fail and complain.
+    """
     try:
         try:
             yield

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 
 def browser_at_hand(environ: Mapping[str, str] = os.environ) -> bool:
-    """Whether a person sits before this terminal and a window can be opened for them."""
+    """Returns whether a person is at this terminal, and a browser window can be opened for them."""
     if environ.get("CI") or not sys.stdout.isatty():
         return False
     if sys.platform == "darwin":
@@ -16,12 +16,17 @@ def browser_at_hand(environ: Mapping[str, str] = os.environ) -> bool:
 
 
 def open_beside(page: str) -> None:
-    """Opens the lab's page while the command goes on; the browser's own messages would spoil its screen. The
-    token that lets the page act is left out: all users of a machine can read a browser's arguments."""
+    """Opens the lab's page in the background, so that the browser's messages do not spoil the command's
+    screen.
+
+    The token that authorizes actions is left out, because all users of a machine can read a browser's
+    arguments.
+    """
     open_address(page.partition("#")[0])
 
 
 def open_address(address: str) -> None:
+    """Opens the URL in a browser, from a detached process whose output is discarded."""
     subprocess.Popen(
         [sys.executable, "-m", "webbrowser", address],
         stdin=subprocess.DEVNULL,

@@ -13,8 +13,11 @@ from faultlab_cli.terminal.escaping import CONTROL, escape_controls
 
 
 class PipedConsole(Console):
-    """Prints strings literally: `[/data]` is not markup, `:key:` is not an emoji, and control characters are
-    spelled out. Use `Text` for styles, and for a Panel's title, where rich always parses a string."""
+    """A rich console that prints strings literally.
+
+    `[/data]` is not markup, `:key:` is not an emoji, and control characters are spelled out. Use `Text` for
+    styles, and for a Panel's title, where rich always parses a string.
+    """
 
     def __init__(self, *, markup: bool = False, **options: Any) -> None:
         super().__init__(markup=markup, emoji=False, **options)
@@ -33,9 +36,12 @@ class PipedConsole(Console):
 
 
 def _escaped(text: Text) -> Text:
-    """Each piece ends in a control character, so spelling that out shifts none of the piece's styles."""
+    """Returns the text with its control characters spelled out, and its styles kept in place.
+
+    The text is divided after each control character, so spelling that out shifts none of a piece's styles.
+    """
     escaped = text.blank_copy()
-    for piece in text.divide(found.end() for found in CONTROL.finditer(text.plain)):
+    for piece in text.divide(match.end() for match in CONTROL.finditer(text.plain)):
         piece.plain = escape_controls(piece.plain)
         escaped.append_text(piece)
     return escaped

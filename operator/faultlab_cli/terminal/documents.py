@@ -1,4 +1,4 @@
-"""`--output json|yaml`: what a command prints for programs, in the documents that the API has for it."""
+"""`--output json|yaml`: prints a command's result for other programs."""
 
 # Imports inside functions are deferred to keep start-up fast.
 
@@ -17,7 +17,7 @@ class Output(StrEnum):
 
 
 def show(document: Any, output: Output) -> None:
-    """Prints plain data, or what the contract has a class for, on standard output."""
+    """Prints plain data or msgspec Structs on standard output, as YAML or else as JSON."""
     import msgspec
     import typer
 

@@ -8,15 +8,15 @@ CONTROL: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u
 
 
 def escape_controls(text: str) -> str:
-    r"""The text with each control character spelled out, such as `\x1b`."""
-    return CONTROL.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
+    r"""Returns the text with each control character spelled out, such as `\x1b`."""
+    return CONTROL.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 
 def single_line(text: str) -> str:
-    """Like `escape_controls`, and also spells out tabs and newlines: for a table cell."""
+    """Returns the text with control characters, tabs and newlines spelled out, as for a table cell."""
     return escape_controls(text).replace("\n", r"\n").replace("\t", r"\t")
 
 
 def escape_json(encoded: str) -> str:
-    """Equivalent JSON without the control characters that encoders leave in strings."""
-    return CONTROL.sub(lambda found: f"\\u{ord(found[0]):04x}", encoded)
+    """Returns equivalent JSON without the control characters that encoders leave in strings."""
+    return CONTROL.sub(lambda match: f"\\u{ord(match[0]):04x}", encoded)

@@ -1,12 +1,12 @@
 """A table that keeps words whole in a narrow terminal.
 
-rich narrows the widest columns alike, whatever they hold, and so cuts `replication` in two beside columns of
-short numbers.
+rich narrows the widest columns equally, whatever they contain, and so cuts `replication` in two beside
+columns of short numbers.
 """
 
 import re
 from collections.abc import Callable, Sequence
-from itertools import zip_longest
+from itertools import chain, zip_longest
 from typing import Final
 
 from rich.box import SIMPLE_HEAD
@@ -15,7 +15,7 @@ from rich.table import Table
 from rich.text import Text
 
 LONGEST_WHOLE: Final = 32
-"""Characters. A longer path is broken at a dot rather than given most of the table."""
+"""A word or path longer than this is broken at a dot rather than given most of the table."""
 _GAP: Final = 3
 """The padding on both sides of a cell, and the rule between two."""
 _PART: Final = re.compile(r"[^\s.=]+[.=]*|[.=]+")
@@ -24,9 +24,12 @@ Cells = Sequence[Text]
 
 
 def fitted_table(heads: Cells, sections: Sequence[Sequence[Cells]], width: int) -> Table:
-    """Sections of rows in at most `width` characters. A word that cannot fit is broken after `.` or `=`."""
-    rows = [heads, *(row for section in sections for row in section)]
-    columns = [[cell.plain for cell in column] for column in zip_longest(*rows, fillvalue=Text())]
+    """Builds a table at most `width` characters wide. A word that cannot fit is broken after `.` or `=`."""
+    rows = [heads, *chain.from_iterable(sections)]
+    columns: list[list[str]] = []
+    for column in zip_longest(*rows, fillvalue=Text()):
+        texts = [cell.plain for cell in column]
+        columns.append(texts)
     widths = _widths(columns, width - _GAP * len(columns) - 1)
     table = Table(box=SIMPLE_HEAD, padding=(0, 1))
     for index, room in enumerate(widths):
@@ -40,19 +43,19 @@ def fitted_table(heads: Cells, sections: Sequence[Sequence[Cells]], width: int) 
 
 
 def _widths(columns: Sequence[Sequence[str]], room: int) -> list[int]:
-    """Gives out room for the parts of words first, then for words, then for whole lines."""
+    """Distributes `room` among the columns: first for pieces of words, then words, then whole lines."""
     widths = [1] * len(columns)
     divisions: tuple[Callable[[str], list[str]], ...] = (_PART.findall, _words, str.splitlines)
     for divide in divisions:
-        wanted = [
-            max((cell_len(piece) for text in column for piece in divide(text)), default=0)
-            for column in columns
-        ]
+        desired: list[int] = []
+        for column in columns:
+            pieces = chain.from_iterable(map(divide, column))
+            desired.append(max(map(cell_len, pieces), default=0))
         for _ in range(room - sum(widths)):
-            short = [index for index, has in enumerate(widths) if has < wanted[index]]
-            if not short:
+            too_narrow = [index for index, width in enumerate(widths) if width < desired[index]]
+            if not too_narrow:
                 break
-            widths[min(short, key=lambda index: widths[index])] += 1
+            widths[min(too_narrow, key=lambda index: widths[index])] += 1
     return widths
 
 
@@ -61,16 +64,16 @@ def _words(text: str) -> list[str]:
 
 
 def _broken(cell: Text, width: int) -> Text:
-    def in_lines(word: re.Match[str]) -> str:
+    def break_word(word: re.Match[str]) -> str:
         first, *rest = _PART.findall(word[0])
         lines = [first]
-        for part in rest:
-            if cell_len(lines[-1] + part) <= width:
-                lines[-1] += part
+        for piece in rest:
+            if cell_len(lines[-1] + piece) <= width:
+                lines[-1] += piece
             else:
-                lines.append(part)
+                lines.append(piece)
         return "\n".join(lines)
 
     broken = cell.copy()
-    broken.plain = re.sub(r"\S+", in_lines, cell.plain)
+    broken.plain = re.sub(r"\S+", break_word, cell.plain)
     return broken

@@ -9,12 +9,14 @@ _Event = TypeVar("_Event")
 
 
 class InOrder(Generic[_Event]):
-    """Gives events back in the order of their time, once each has waited `hold_s` for late ones."""
+    """Releases events in the order of their time, once each has waited `delay_s` for late ones."""
 
     def __init__(self, hold_s: float, time_of: Callable[[_Event], int]) -> None:
         self._hold_s = hold_s
         self._time_of = time_of
         self._events: list[tuple[int, int, float, _Event]] = []
+        """A heap of each event's time, its sequence number (for ties), its arrival in seconds, and the event.
+        """
         self._number = count()
 
     def add(self, events: Iterable[_Event], now_s: float) -> None:
@@ -22,5 +24,6 @@ class InOrder(Generic[_Event]):
             heapq.heappush(self._events, (self._time_of(event), next(self._number), now_s, event))
 
     def ripe(self, now_s: float) -> Iterator[_Event]:
+        """Removes and yields events in order of time, for as long as the earliest has waited long enough."""
         while self._events and self._events[0][2] <= now_s - self._hold_s:
             yield heapq.heappop(self._events)[3]

@@ -17,16 +17,20 @@ _GLUE = "\ue000"
 
 @dataclass(frozen=True, eq=False)
 class Paragraph:
+    """A labelled text that competes with others for the lines of a screen."""
+
     label: Text
-    """Starts the first line. Further lines are indented by its width."""
+    """The text that starts the first line. Further lines are indented by its width."""
     text: str
     priority: int
     """Paragraphs with a lower number get their lines first."""
     kind: str = ""
     """A noun to count the paragraph by if it is left out, such as `passed check`."""
     first_share: int = 2
-    """The most lines that it gets before less important paragraphs get theirs. With 0 it gets only what
-    they leave."""
+    """The most lines that the paragraph gets before less important ones get theirs.
+
+    With 0, it only gets the lines that they leave.
+    """
     verbatim: str = ""
     """A path or a command that follows the text. It is never broken or cut, so that it can be copied."""
     style: str = ""

@@ -9,7 +9,7 @@ from faultlab_cli.terminal.escaping import escape_controls, escape_json
 
 
 class Printer(Protocol):
-    """The part of rich's Console that such commands use."""
+    """The subset of rich's Console that the kubectl-style commands use."""
 
     def print(
         self,
@@ -23,7 +23,7 @@ class Printer(Protocol):
 
 
 class Plain:
-    """Prints text as it is; with `stderr` on standard error, where the other is for programs."""
+    """Prints text without formatting. `stderr` selects standard error, if standard output is for programs."""
 
     def __init__(self, *, stderr: bool = False) -> None:
         self._stderr = stderr

@@ -23,19 +23,19 @@ def read_checked(
     documents: list[Document] = []
     unreadable = []
     for path in paths:
-        found: list[Manifest] = []
+        path_manifests: list[Manifest] = []
         errors = []
         for file in files_in(path):
             try:
                 for manifest in read_file(file):
-                    found += _unpack_list(manifest)
+                    path_manifests += _unpack_list(manifest)
             except CliError as error:
                 errors.append(str(error))
-        if not found and not errors:
+        if not path_manifests and not errors:
             errors.append(f"{path}: no manifest found")
         unreadable += [Diagnostic("", None, error) for error in errors]
-        manifests += found
-        objects = [manifest.document for manifest in found if isinstance(manifest.document, dict)]
+        manifests += path_manifests
+        objects = [manifest.document for manifest in path_manifests if isinstance(manifest.document, dict)]
         # The other objects need their namespaces, which kompose writes in between them.
         documents += sorted(objects, key=lambda document: document.get("kind") != "Namespace")
     diagnostics = [*unreadable, *_diagnose(manifests, destination)]
@@ -92,7 +92,7 @@ def _unpack_list(manifest: Manifest) -> list[Manifest]:
         raise CliError(f"{manifest.source}: items must be a list")
     list_entry = child_node(manifest.node, "items") if manifest.node else None
     manifests = []
-    for index, listed in enumerate(items):
+    for index, element in enumerate(items):
         entry = child_node(list_entry[1], index) if list_entry else None
-        manifests.append(Manifest(listed, manifest.source, entry[1] if entry else None))
+        manifests.append(Manifest(element, manifest.source, entry[1] if entry else None))
     return manifests

@@ -1,4 +1,4 @@
-"""The cluster that manifests are meant for, as far as it can be asked before anything starts."""
+"""The cluster that manifests are meant for, as far as it can be queried before anything starts."""
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
@@ -20,30 +20,34 @@ class Destination:
     """Where a manifest is going. The default is a simulation, or an embedded world that has never run."""
 
     connect: Callable[[], Kube] | None = None
-    """Raises CliError if the cluster is not running. It is called only if there is a question for it."""
+    """Connects to the cluster, or raises CliError if it is not running. It is only called when needed."""
     is_embedded: bool = True
     starts_empty: bool = True
     """Whether there are no objects yet if the cluster is not running."""
     namespace: str | None = None
 
     def find_mistakes(self, document: Document, planned: Collection[tuple[str, str]] = ()) -> list[Mistake]:
-        """Returns what this destination would refuse.
+        """Returns the mistakes for which this destination would refuse the manifest.
 
-        `planned` has the kind and name of the systems that the same command creates besides.
+        `planned` has the kind and name of the other systems that the same command creates.
         """
 
-        def existing(kind: str) -> list[str] | None:
-            found = self._names_of(kind, document)
-            return None if found is None else [*found, *(name for other, name in planned if other == kind)]
+        def list_existing(kind: str) -> list[str] | None:
+            names = self._names_of(kind, document)
+            return None if names is None else [*names, *(name for other, name in planned if other == kind)]
 
-        mistakes = find_mistakes(document, bundled_schemas(knows_builtin_kinds=self.is_embedded), existing)
+        mistakes = find_mistakes(
+            document, bundled_schemas(knows_builtin_kinds=self.is_embedded), list_existing
+        )
         if not mistakes or self.kube is None:
             return mistakes
         # The cluster's CRDs may be newer than this command.
-        return [] if self._schemas is None else find_mistakes(document, self._schemas, existing)
+        return [] if self._schemas is None else find_mistakes(document, self._schemas, list_existing)
 
     def unknown_kind(self, document: Document) -> str:
-        """Explains that the cluster lacks the manifest's kind. Empty if it has it, or cannot be asked."""
+        """Returns a message if the cluster lacks the manifest's kind; empty if it has the kind or is
+        unreachable.
+        """
         if self.kube is None:
             return ""
         try:
@@ -92,15 +96,15 @@ class Destination:
             resource = self.kube.resource_of(
                 {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": "-"}}
             )
-            found = self.kube.items(resource.path(self._namespace_of(document, self.kube)))
+            systems = self.kube.items(resource.path(self._namespace_of(document, self.kube)))
         except CliError:
             return None
-        return [system["metadata"]["name"] for system in found]
+        return [system["metadata"]["name"] for system in systems]
 
     def _namespace_of(self, document: Document, kube: Kube) -> str:
         metadata = document.get("metadata")
-        own = metadata.get("namespace") if isinstance(metadata, dict) else None
-        return str(own or self.namespace or kube.namespace)
+        manifest_namespace = metadata.get("namespace") if isinstance(metadata, dict) else None
+        return str(manifest_namespace or self.namespace or kube.namespace)
 
 
 def destination_for(

@@ -14,7 +14,8 @@ _MERGE_TAG = "tag:yaml.org,2002:merge"
 def locate(
     manifest: Manifest, mistakes: Sequence[Mistake], options: Mapping[FieldPath, str] | None = None
 ) -> list[Diagnostic]:
-    """Returns the mistakes and the manifest's duplicate keys, in the order of their lines.
+    """Returns a diagnostic for each mistake and each duplicate key of the manifest, in the order of their
+    lines.
 
     `options` names the option that set each field which does not come from the file.
     """
@@ -75,10 +76,10 @@ def _find(manifest: Manifest, path: FieldPath) -> tuple[int | None, bool]:
         return None, False
     line = node.start_mark.line + 1
     for step in path:
-        found = child_node(node, step)
-        if found is None:
+        child = child_node(node, step)
+        if child is None:
             return line, False
-        start, node = found
+        start, node = child
         line = start.start_mark.line + 1
     return line, True
 
@@ -96,13 +97,13 @@ def child_node(node: yaml.Node, step: str | int) -> tuple[yaml.Node, yaml.Node] 
     for key, value in node.value:
         if key.tag == _MERGE_TAG:
             for merged in value.value if isinstance(value, yaml.SequenceNode) else [value]:
-                if found := child_node(merged, step):
-                    return found
+                if child := child_node(merged, step):
+                    return child
     return None
 
 
 def _duplicate_keys(manifest: Manifest) -> Iterator[Diagnostic]:
-    """Yields warnings, not mistakes: such a manifest is valid, and the last value counts."""
+    """Yields a warning for each duplicate key. Such a manifest is valid, and the last value counts."""
     pending: list[tuple[yaml.Node, FieldPath]] = [] if manifest.node is None else [(manifest.node, ())]
     visited = set()
     while pending:

@@ -53,10 +53,10 @@ class _ManifestCheck:
         elif schema := self._builtin_schema(document):
             self._structure.visit(Node(document, schema, (), document["kind"]))
         mistakes = self._structure.mistakes
-        meant = [mistake.meant for mistake in mistakes if mistake.meant]
-        unreliable = [*(mistake.path for mistake in mistakes), *meant, *self._unknown_values]
+        intended_paths = [mistake.meant for mistake in mistakes if mistake.meant]
+        unreliable = [*(mistake.path for mistake in mistakes), *intended_paths, *self._unknown_values]
         # A misspelt field is one mistake, although the field that was meant is missing as well.
-        explained = [*meant, *self._unknown_values]
+        explained = [*intended_paths, *self._unknown_values]
         reported = []
         for mistake in mistakes:
             is_missing = mistake.cause is Cause.MISSING_FIELD
@@ -90,10 +90,10 @@ class _ManifestCheck:
         if kind in self._schemas.kinds:
             return kind
         advice = suggest_choice(kind, self._schemas.kinds, "faultlab explain")
-        meant = closest(kind, self._schemas.kinds)
-        shown = quote(kind, is_recognized=bool(meant))
-        self._report(("kind",), f"{shown} is not a kind of {GROUP}; {advice}")
-        return meant
+        intended_kind = closest(kind, self._schemas.kinds)
+        quoted = quote(kind, is_recognized=bool(intended_kind))
+        self._report(("kind",), f"{quoted} is not a kind of {GROUP}; {advice}")
+        return intended_kind
 
     def _check_metadata(self, metadata: Document, *, is_ours: bool) -> None:
         name = metadata.get("name")
@@ -169,7 +169,7 @@ class _ManifestCheck:
         self._check_nested(fault, spec, path, name=None)
 
     def _check_nested(self, manifest: Document, spec: Document, path: FieldPath, name: Any) -> None:
-        """Checks a system or fault against the schema of its kind, of which a Scenario's knows little."""
+        """Checks a system or fault against its own kind's schema, which a Scenario's schema leaves open."""
         kind = closest(str(manifest.get("kind")), self._schemas.kinds)
         if kind is None:
             return
@@ -181,18 +181,20 @@ class _ManifestCheck:
         for index, mistake in enumerate(self._structure.mistakes):
             is_beside = mistake.cause is Cause.UNKNOWN_FIELD and mistake.path[:-1] == path
             if is_beside and mistake.meant is None and (field := mistake.path[-1]) in fields:
-                meant = (*path, "spec", field)
-                message = f"unknown field; {indentation_advice(meant)}"
-                self._structure.mistakes[index] = replace(mistake, message=message, meant=meant)
+                intended_path = (*path, "spec", field)
+                message = f"unknown field; {indentation_advice(intended_path)}"
+                self._structure.mistakes[index] = replace(mistake, message=message, meant=intended_path)
 
     def _check_reference(self, scenario: Document, reference: Any, path: FieldPath) -> bool:
         """Reports a reference to a system that does not exist. Returns whether the reference is valid."""
-        known = [mistake.path for mistake in self._structure.mistakes]
-        if not isinstance(reference, dict) or any(starts_with(mistake, path) for mistake in known):
+        mistake_paths = [mistake.path for mistake in self._structure.mistakes]
+        if not isinstance(reference, dict) or any(
+            starts_with(mistake_path, path) for mistake_path in mistake_paths
+        ):
             return False
         kind, name = str(reference.get("kind")), str(reference.get("name"))
-        own = systems_in(scenario)
-        if (kind, name) in own:
+        own_systems = systems_in(scenario)
+        if (kind, name) in own_systems:
             return True
         if _hides_a_system(self._structure.mistakes):
             self._unknown_values.append((*path, "name"))
@@ -200,11 +202,11 @@ class _ManifestCheck:
         others = self._existing(kind)
         if others is None or name in others:
             return True
-        systems = [system for system in own if system[0] in self._schemas.kinds]
+        systems = [system for system in own_systems if system[0] in self._schemas.kinds]
         systems += [(kind, other) for other in others]
         field, advice = _reference_advice(kind, name, systems)
-        shown = quote(name, is_recognized=True)  # The schema has accepted it as a name.
-        self._report((*path, field), f"there is no {kind} {shown}; {advice}")
+        quoted = quote(name, is_recognized=True)  # The schema has accepted it as a name.
+        self._report((*path, field), f"there is no {kind} {quoted}; {advice}")
         self._unknown_values += [(*path, "kind"), (*path, "name")]
         return False
 
@@ -229,8 +231,8 @@ def _reference_advice(kind: str, name: str, systems: list[tuple[str, str]]) -> t
         if other_name == name:
             return "kind", f"did you mean {other_kind}?"
     of_kind = [other_name for other_kind, other_name in systems if other_kind == kind]
-    if meant := closest(name, of_kind) or (len(of_kind) == 1 and of_kind[0]):
-        return "name", f"did you mean {meant}?"
+    if suggestion := closest(name, of_kind) or (len(of_kind) == 1 and of_kind[0]):
+        return "name", f"did you mean {suggestion}?"
     if not systems:
         return "name", "add its manifest to spec.systems, or create it first"
     listed = ", ".join(" ".join(system) for system in systems[:MAX_LISTED])

@@ -24,6 +24,8 @@ class Cause(Enum):
 
 @dataclass(frozen=True)
 class Mistake:
+    """Something in a manifest that the API server or the operator would refuse."""
+
     path: FieldPath
     message: str
     cause: Cause = Cause.WRONG_VALUE
@@ -38,7 +40,7 @@ class Mistake:
 
 @dataclass(frozen=True)
 class Diagnostic:
-    """One line of the report."""
+    """One line of the report: a mistake or a warning, with its location."""
 
     source: str
     """A file, or an option such as `--set replicas`. Empty if `message` names it."""

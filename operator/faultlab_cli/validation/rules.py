@@ -21,11 +21,11 @@ def broken_rules(nodes: Sequence[Node], unreliable: Sequence[FieldPath]) -> list
     unreliable = list(unreliable)
     # Inner fields first: the rules around a field rely on the field's own rules.
     for node in sorted(nodes, key=lambda node: -len(node.path)):
-        below = [path[len(node.path) :] for path in unreliable if starts_with(path, node.path)]
+        unreliable_below = [path[len(node.path) :] for path in unreliable if starts_with(path, node.path)]
         for rule in node.schema.get(RULES, ()):
             expression = rule["rule"]
             names = set(re.findall(r"\.(\w+)", expression))
-            if "oldSelf" in expression or any(_is_read(path, names) for path in below):
+            if "oldSelf" in expression or any(_is_read(path, names) for path in unreliable_below):
                 continue
             if _is_broken(rule, node):
                 inputs = tuple((*node.path, *path) for path in _fields_read(node.value, names))

@@ -30,7 +30,7 @@ _CONSEQUENCE = "nothing was started"
 def check_scenarios(request: Request, destination: Destination) -> list[tuple[Manifest, Variant]]:
     """Returns each requested scenario as it is written, and as it will run.
 
-    Raises a CliError that lists the mistakes of all of them. Warnings go to `request.tell`.
+    Raises a CliError that lists the mistakes of all of them. Warnings go to `request.notify`.
     """
     manifests = request.read()
     file = SCENARIOS.file(request.given)
@@ -74,7 +74,7 @@ def check_alternatives(manifest: Manifest, alternatives: Sequence[Variant], dest
 def _find_mistakes(
     scenario: Document, destination: Destination, planned: Sequence[tuple[str, str]] = ()
 ) -> list[Mistake]:
-    """Unlike `faultlab apply`, this knows that a Scenario of any other API group is a mistake."""
+    """Returns a scenario's mistakes. Unlike for `faultlab apply`, any other API version is a mistake."""
     mistakes = destination.find_mistakes({**scenario, "apiVersion": API_VERSION}, planned)
     if scenario.get("apiVersion") != API_VERSION:
         mistakes.append(Mistake(("apiVersion",), f"must be {API_VERSION}"))
@@ -100,7 +100,10 @@ def _diagnose_as_written(
 
 
 def _is_unchanged_from_library(request: Request) -> bool:
-    """The tests check the library's scenarios, so `make demo` need not spend a second on it."""
+    """Returns whether an unchanged scenario of the library is requested.
+
+    The tests check the library's scenarios, so `make demo` need not spend a second on that.
+    """
     is_changed = request.settings or request.locustfile or request.client or request.secrets
     file = SCENARIOS.file(request.given)
     return not is_changed and file != request.given and file.parent == SCENARIOS.folder

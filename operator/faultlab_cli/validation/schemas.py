@@ -15,6 +15,8 @@ API_VERSION: Final = f"{GROUP}/{VERSION}"
 
 @dataclass(frozen=True)
 class Schemas:
+    """Looks up the schemas of the lab's kinds and of Kubernetes' own."""
+
     kinds: Collection[str]
     """The lab's kinds."""
     of_kind: Callable[[str], Schema]

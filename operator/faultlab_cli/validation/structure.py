@@ -23,7 +23,7 @@ from faultlab_embedded.schema.validation import validate
 
 MAX_QUOTED_LENGTH: Final = 40
 MAX_MISPLACED_DEPTH: Final = 2
-"""How many levels down a field that is not indented enough is looked for."""
+"""How many levels down to search for the proper parent of a field that is not indented enough."""
 
 _CHILD_KEYWORDS: Final = ("properties", "additionalProperties", "items", "required")
 _EXPECTED: Final = {
@@ -54,7 +54,9 @@ class Node:
 
     @property
     def is_builtin(self) -> bool:
-        """Whether it is part of one of Kubernetes' own types, for which only names and types are checked."""
+        """Whether the node belongs to one of Kubernetes' own types, for which only names and types are
+        checked.
+        """
         return GO_TYPE in self.schema or (self.parent is not None and self.parent.is_builtin)
 
     def child(self, step: str | int, schema: Schema) -> "Node":
@@ -72,7 +74,9 @@ class StructureCheck:
         """The nodes that have the right type and size, so that their rules can be evaluated."""
 
     def add(self, mistake: Mistake) -> None:
-        """Keeps one mistake for each field: a Scenario and the kind inside it both describe some fields."""
+        """Adds a mistake, unless its field already has one: a Scenario and the kind inside it share some
+        fields.
+        """
         if all(known.path != mistake.path for known in self.mistakes):
             self.mistakes.append(mistake)
 
@@ -129,11 +133,11 @@ def _type_of(schema: Schema) -> str:
 
 
 def _value_problem(node: Node) -> str:
-    """Says what is wrong with the value itself, without looking at its fields or items."""
+    """Returns what is wrong with the value itself, ignoring its fields or items; empty if nothing is."""
     value = node.value
     if _type_of(node.schema) == "duration":
         return _duration_problem(value, node.schema)
-    own_schema = {key: part for key, part in node.schema.items() if key not in _CHILD_KEYWORDS}
+    own_schema = {key: setting for key, setting in node.schema.items() if key not in _CHILD_KEYWORDS}
     if node.is_builtin:
         return _type_problem(node) if type_error(value, own_schema) else ""
     errors = validate(value, own_schema)
@@ -145,11 +149,11 @@ def _value_problem(node: Node) -> str:
         return _type_problem(node)
     if errors[0].reason == "FieldValueDuplicate":
         return "has the same entry twice"
-    limits = {key: part for key, part in own_schema.items() if key.startswith(("min", "max"))}
+    limits = {key: setting for key, setting in own_schema.items() if key.startswith(("min", "max"))}
     if validate(value, limits):
         verb = "be" if isinstance(value, int | float) else "have"
-        found = flow(value) if isinstance(value, int | float) else len(value)
-        return f"must {verb} {', '.join(bounds(limits))}, not {found}"
+        actual = flow(value) if isinstance(value, int | float) else len(value)
+        return f"must {verb} {', '.join(bounds(limits))}, not {actual}"
     if "pattern" in own_schema:
         return f"must match {own_schema['pattern']}"
     return f"is not a valid {own_schema.get('format', 'value')}"
@@ -160,9 +164,9 @@ def _duration_problem(value: Any, schema: Schema) -> str:
     assert pattern is not None, "a duration is recognised by its pattern"
     if isinstance(value, str) and not validate(value, {**schema, "pattern": pattern[0]}):
         return ""
-    meant = guess_duration(value)
-    advice = f"did you mean {meant}?" if meant else "write for example 250ms, 10s, 1.5s or 1m30s"
-    return f"{quote(value, is_recognized=bool(meant))} is not a duration; {advice}"
+    suggestion = guess_duration(value)
+    advice = f"did you mean {suggestion}?" if suggestion else "write for example 250ms, 10s, 1.5s or 1m30s"
+    return f"{quote(value, is_recognized=bool(suggestion))} is not a duration; {advice}"
 
 
 def _choice_problem(node: Node) -> str:
@@ -184,7 +188,7 @@ def _choice_problem(node: Node) -> str:
 
 
 def _type_problem(node: Node) -> str:
-    """Never quotes the value: it may be a secret that is in the wrong place."""
+    """Describes a wrong type. It never quotes the value, which may be a misplaced secret."""
     value, expected = node.value, _type_of(node.schema)
     problem = f"must be {_EXPECTED.get(expected, 'something else')}"
     if expected == "string" and isinstance(value, int | float):
@@ -226,24 +230,24 @@ def _unknown_field(node: Node, key: str) -> Mistake:
     fields = list(node.schema["properties"])
     # In `{name:value}` or `NAME=value` the value is part of the key, and must not be repeated.
     name, *rest = re.split(r"[:=]", key, maxsplit=1)
-    meant: FieldPath | None
+    intended_path: FieldPath | None
     if rest and name in fields:
-        meant, advice = (*node.path, name), f"write `{name}: VALUE`, with a colon and a space"
+        intended_path, advice = (*node.path, name), f"write `{name}: VALUE`, with a colon and a space"
     else:
         misplaced = _find_misplaced(node, name)
         similar = closest(name, [field for field in fields if field != name])
         if misplaced and not (similar and similar.lower().rstrip("s") == name.lower().rstrip("s")):
-            meant, advice = misplaced, indentation_advice(misplaced)
+            intended_path, advice = misplaced, indentation_advice(misplaced)
         elif similar:
-            meant, advice = (*node.path, similar), f"did you mean {similar}?"
+            intended_path, advice = (*node.path, similar), f"did you mean {similar}?"
         else:
-            meant, advice = None, _fields_advice(fields, node)
-    return Mistake((*node.path, name), f"unknown field; {advice}", Cause.UNKNOWN_FIELD, meant)
+            intended_path, advice = None, _fields_advice(fields, node)
+    return Mistake((*node.path, name), f"unknown field; {advice}", Cause.UNKNOWN_FIELD, intended_path)
 
 
 def _find_misplaced(node: Node, name: str) -> FieldPath | None:
-    """Returns the nearest place above or below the node that has a field of this name."""
-    places: list[FieldPath] = []
+    """Returns the path of the nearest field of this name above or below the node, or None."""
+    candidates: list[FieldPath] = []
     pending: deque[tuple[FieldPath, Schema, Any]] = deque([((), node.schema, node.value)])
     while pending:
         steps, schema, value = pending.popleft()
@@ -251,12 +255,12 @@ def _find_misplaced(node: Node, name: str) -> FieldPath | None:
             is_written = isinstance(value, dict) and field in value
             is_expected = field in ("spec", "metadata", *schema.get("required", ()))
             if field == name:
-                places.append((*node.path, *steps, name))
+                candidates.append((*node.path, *steps, name))
             elif (is_written or is_expected) and len(steps) < MAX_MISPLACED_DEPTH:
                 pending.append(((*steps, field), child, value[field] if is_written else None))
     ancestor = node.parent
     while ancestor is not None:
         if name in ancestor.schema.get("properties", {}) and name not in ("kind", "spec"):
-            places.append((*ancestor.path, name))
+            candidates.append((*ancestor.path, name))
         ancestor = ancestor.parent
-    return min(places, key=lambda place: abs(len(place) - len(node.path) - 1), default=None)
+    return min(candidates, key=lambda path: abs(len(path) - len(node.path) - 1), default=None)

@@ -22,20 +22,22 @@ _UNITS: Final = {
 
 def closest(word: str, choices: Collection[str]) -> str | None:
     """Returns the choice that `word` is probably a misspelling, a short form or a synonym of."""
-    wanted = _normalize(word)
+    normalized = _normalize(word)
     by_spelling = {_normalize(choice): choice for choice in choices}
-    if wanted not in by_spelling and _SYNONYMS.get(wanted) in by_spelling:
-        return by_spelling[_SYNONYMS[wanted]]
-    matches = difflib.get_close_matches(wanted, by_spelling, n=1, cutoff=MIN_SIMILARITY)
-    if not matches and len(wanted) >= MIN_PART_LENGTH:
-        matches = [spelling for spelling in by_spelling if wanted in spelling]  # Partition, NetworkPartition
+    if normalized not in by_spelling and _SYNONYMS.get(normalized) in by_spelling:
+        return by_spelling[_SYNONYMS[normalized]]
+    matches = difflib.get_close_matches(normalized, by_spelling, n=1, cutoff=MIN_SIMILARITY)
+    if not matches and len(normalized) >= MIN_PART_LENGTH:
+        matches = [
+            spelling for spelling in by_spelling if normalized in spelling
+        ]  # Partition, NetworkPartition
     return by_spelling[matches[0]] if len(matches) == 1 else None
 
 
 def suggest_choice(word: str, choices: Collection[str], listed_by: str) -> str:
     """Names the closest choice, or else a few choices, or else the command `listed_by` that lists them."""
-    if meant := closest(word, choices):
-        return f"did you mean {meant}?"
+    if suggestion := closest(word, choices):
+        return f"did you mean {suggestion}?"
     if len(choices) > MAX_LISTED:
         return f"`{listed_by}` lists the choices"
     return f"write one of {', '.join(choices)}"

@@ -1,5 +1,5 @@
-"""The lab as its page shows it, in a terminal: `faultlab top` and `faultlab events`.
+"""Shows the running lab in a terminal: `faultlab top` and `faultlab events`.
 
-`stream` brings the changes, `state` makes the lab of them, `picture` and `words` what is shown; only `screen`
-and `stream` do more than compute.
+`stream` receives the changes and `state` folds them into the lab's state. `rendering` and `marks` turn that
+into what is shown. Of these, only `stream` does I/O, as does `screen`, which drives the terminal.
 """

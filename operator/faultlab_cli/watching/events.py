@@ -23,38 +23,39 @@ from faultlab_cli.watching.stream import KEPT_S, Connection, Feed, follow, until
 from faultlab_cli.watching.words import MarkExtractor, namespace_of
 
 HOLD_S: Final = 0.4
-"""The delay of each line when following: what several tell of one moment comes out of order."""
+"""The delay of each line when following, because simultaneous events from several pods arrive out of order.
+"""
 
 Show = Callable[[Mark], None]
 
 
 def past(operator: OperatorPod, back_s: int, namespace: str | None, show: Show) -> None:
-    """Shows what happened since then, in the order of time."""
+    """Passes the events of the last `back_s` seconds to `show`, in the order of time."""
     extractor: MarkExtractor | None = None
     marks: list[Mark] = []
     for change in until_now(Feed(follow(operator, back_s)), back_s):
         extractor = extractor or MarkExtractor(change.at_ms, namespace)
         marks += extractor.new_marks(change)
-    for mark in sorted(marks, key=lambda each: each.at_ms):
+    for mark in sorted(marks, key=lambda mark: mark.at_ms):
         show(mark)
 
 
 def with_clocks(operator: OperatorPod, back_s: int, namespace: str | None) -> list[Mark]:
-    """Returns the events since then that carry logical clocks, including a member's repeats."""
+    """Returns the events of the last `back_s` seconds that carry logical clocks, with a member's repeats."""
     changes = list(until_now(Feed(follow(operator, back_s)), back_s))
     return [
-        each
-        for each in changes
-        if isinstance(each, Mark)
-        and each.clocks is not None
-        and each.at_ms >= changes[0].at_ms
-        and namespace in (None, namespace_of(each.of or ""))
+        change
+        for change in changes
+        if isinstance(change, Mark)
+        and change.clocks is not None
+        and change.at_ms >= changes[0].at_ms
+        and namespace in (None, namespace_of(change.of or ""))
     ]
 
 
 def of_run(folder: Path, namespace: str | None) -> list[Mark]:
     """Returns a finished run's events in the order of time; raises CliError if the folder is not a run's."""
-    # These bring pydantic along.
+    # Imported late, because these modules import pydantic.
     from faultlab_operator.replay.playback import Recorded, marks_of
     from faultlab_operator.runs.errors import RecordError
 
@@ -62,9 +63,11 @@ def of_run(folder: Path, namespace: str | None) -> list[Mark]:
         run = Recorded(folder)
     except (RecordError, OSError) as error:
         raise CliError(f"--run {folder}: {error}") from error
-    own = run.record.namespace
-    marks = [msgspec.structs.replace(mark, namespace=own) for mark in marks_of(run, everything=True)]
-    return sorted(marks, key=lambda mark: mark.at_ms) if namespace in (None, own) else []
+    run_namespace = run.record.namespace
+    marks = [
+        msgspec.structs.replace(mark, namespace=run_namespace) for mark in marks_of(run, everything=True)
+    ]
+    return sorted(marks, key=lambda mark: mark.at_ms) if namespace in (None, run_namespace) else []
 
 
 def following(
@@ -74,25 +77,31 @@ def following(
     show: Show,
     trouble: Callable[[str], None],
 ) -> None:
-    """The same, and whatever happens from then on, until it is interrupted."""
+    """Passes the events of the last `back_s` seconds to `show`, and then new ones, until it is interrupted.
+
+    `on_error` receives the reason when the stream breaks off, and an empty string when it resumes.
+    """
     feed, extractor = Feed(follow(operator, back_s)), None
-    waiting: InOrder[Mark] = InOrder(HOLD_S, lambda mark: mark.at_ms)
+    buffer: InOrder[Mark] = InOrder(HOLD_S, lambda mark: mark.at_ms)
     while True:
-        for news in feed.take(HOLD_S / 4):
-            if isinstance(news, Connection):
-                trouble(news.trouble)
+        for update in feed.take(HOLD_S / 4):
+            if isinstance(update, Connection):
+                trouble(update.trouble)
                 continue
-            if extractor is None and isinstance(news, Lab):
-                extractor = MarkExtractor(news.at_ms, namespace)
+            if extractor is None and isinstance(update, Lab):
+                extractor = MarkExtractor(update.at_ms, namespace)
             if extractor is not None:
-                waiting.add(extractor.new_marks(news), time.monotonic())
-        for mark in waiting.ripe(time.monotonic()):
+                buffer.add(extractor.new_marks(update), time.monotonic())
+        for mark in buffer.ripe(time.monotonic()):
             show(mark)
 
 
 def seconds_back(since: str) -> int:
-    """Raises CliError for what is no duration, or longer than the operator remembers."""
-    from faultlab_operator.resources.duration import Duration  # brings pydantic along
+    """Parses `--since` into seconds.
+
+    Raises CliError if it is invalid, or longer than the operator's history.
+    """
+    from faultlab_operator.resources.duration import Duration  # Deferred: it imports pydantic.
 
     try:
         seconds = Duration(since).seconds
@@ -106,17 +115,20 @@ def seconds_back(since: str) -> int:
 
 
 def print_trouble(trouble: str) -> None:
-    """Prints a problem to standard error, apart from the events."""
+    """Prints on standard error that the stream has broken off or, for an empty `error`, has resumed."""
     typer.echo(f"No news: {single_line(trouble)}" if trouble else "Reconnected to the lab.", err=True)
 
 
 def printer(console: Console, *, namespaces: bool = False) -> Show:
-    """A line for each event; `namespaces` names the namespace, since members' names repeat across them."""
+    """Returns a function that prints an event as one line.
+
+    With `namespaces`, the line names the namespace, since members' names repeat across namespaces.
+    """
 
     def show(mark: Mark) -> None:
-        where = f"{mark.namespace}  " if namespaces and mark.namespace else ""
+        prefix = f"{mark.namespace}  " if namespaces and mark.namespace else ""
         line = Text.assemble(
-            (_clock(mark.at_ms), "dim"), "  ", (where, "dim"), (single_line(mark.message), _style(mark))
+            (_clock(mark.at_ms), "dim"), "  ", (prefix, "dim"), (single_line(mark.message), _style(mark))
         )
         console.print(line, soft_wrap=True)
 
@@ -124,8 +136,7 @@ def printer(console: Console, *, namespaces: bool = False) -> Show:
 
 
 def documents(output: Output) -> Show:
-    """Formats events as in the operator's stream: JSON with one on each line, YAML with one after the
-    other."""
+    """Returns a function that prints an event as in the operator's stream: a JSON line or a YAML document."""
 
     def show(mark: Mark) -> None:
         text = escape_json(msgspec.json.encode(mark).decode())

@@ -41,13 +41,15 @@ EMPTY: Final = "Nothing is running. Try `faultlab run raft-leader-partition`."
 
 
 class _Row(NamedTuple):
+    """One line of the table. `lane` is its recent history, with one character for each time slot."""
+
     name: str
     facts: Text
     lane: Text
 
 
 class _Window(NamedTuple):
-    """The columns of a lane: `slots` of them, of which the last ends at `end_ms`."""
+    """The time that a lane covers: `slots` columns, of which the last ends at `end_ms`."""
 
     end_ms: int
     slots: int
@@ -62,16 +64,19 @@ class _Window(NamedTuple):
 
 
 def draw(state: LabState, now_ms: int, width: int) -> list[Text]:
-    """Lines of at most `width` columns. `now_ms` is by the operator's clock."""
+    """Renders the lab as lines of at most `width` columns. `now_ms` is by the operator's clock."""
     lines = [_headline(state, now_ms)]
-    lines += [_run(run, now_ms) for run in sorted(state.runs.values(), key=lambda each: each.began_ms or 0)]
+    lines += [_run(run, now_ms) for run in sorted(state.runs.values(), key=lambda run: run.began_ms or 0)]
     if not state.systems:
         lines += [Text(), Text(EMPTY, "dim")]
-    names = [member.name for system in state.systems.values() for member in system.members]
+    members: list[Member] = []
+    for system in state.systems.values():
+        members.extend(system.members)
+    names = [member.name for member in members]
     names += [fault.kind for fault in state.faults.values()]
     name_width = min(max(map(len, names), default=0), LONGEST_NAME)
     name_width = max(name_width, len("1000 clients"))
-    columns = _Columns([member for system in state.systems.values() for member in system.members])
+    columns = _Columns(members)
     slots = min(width - INDENT - name_width - columns.width - 4, LONGEST_LANE)
     window = _Window(now_ms - now_ms % SLOT_MS + SLOT_MS, slots if slots >= NARROWEST_LANE else 0)
     if state.systems:
@@ -120,18 +125,19 @@ def _title(system: System) -> Text:
         return line.append(f"nobody leads{' the directory' if system.kind == SHARDED else ''}", "bold red")
     if system.ready:
         return line.append("serves", "green")
-    # Some systems say so themselves.
+    # Some systems begin their message with these words themselves.
     caption = single_line(system.message).removeprefix("not ready: ")
     return line.append(f"not ready{': ' if caption else ''}{caption}", "yellow")
 
 
 class _Columns:
-    """Role, term and leader, as wide as all members need them; what nobody has is left out."""
+    """The columns for role, term and leader, as wide as the members need. Unused columns are left out."""
 
     def __init__(self, members: Sequence[Member]) -> None:
         self._role = max(map(len, ["ROLE", *map(_role, members)]))
-        self._term = max((len(str(m.term)) for m in members if m.term is not None), default=0)
-        self._leader = max((len(m.leader) for m in members if m.leader is not None), default=0)
+        self._term = max((len(str(member.term)) for member in members if member.term is not None), default=0)
+        self._leader = max((len(member.leader) for member in members if member.leader is not None), default=0)
+        # A width of 0 hides the column.
         self._term = self._term and max(self._term, len("TERM"))
         self._leader = self._leader and min(max(self._leader, len("LEADER")), LONGEST_NAME)
         self.width = max(len(self.heads()), len("9999/s  p50 100 p99 1000 ms"))
@@ -141,7 +147,12 @@ class _Columns:
 
     def facts(self, member: Member) -> Text:
         leader = member.leader or ("none" if member.term is not None else "")
-        style = "red" if not member.reachable else "bold green" if leader == member.name else ""
+        if not member.reachable:
+            style = "red"
+        elif leader == member.name:
+            style = "bold green"
+        else:
+            style = ""
         term = "" if member.term is None else str(member.term)
         return self._join(_role(member), term, leader, style)
 
@@ -171,13 +182,11 @@ def _rows(state: LabState, system: System, columns: _Columns, window: _Window) -
 
 
 def _elsewhere(state: LabState, window: _Window, name_width: int, facts_width: int) -> list[Text]:
-    """Faults that are aimed at no system, but at pods."""
-    rows = [
-        row
-        for fault in state.faults.values()
-        if fault.system not in state.systems and _is_shown(fault, window)
-        for row in _fault_rows(fault, window)
-    ]
+    """Renders the faults that are aimed at pods and not at a known system."""
+    rows: list[_Row] = []
+    for fault in state.faults.values():
+        if fault.system not in state.systems and _is_shown(fault, window):
+            rows += _fault_rows(fault, window)
     lines = [_line(row, name_width, facts_width) for row in rows]
     return [Text("other faults", "bold"), *lines] if lines else []
 
@@ -190,26 +199,26 @@ def _line(row: _Row, name_width: int, facts_width: int) -> Text:
 
 
 def _lane(changes: Iterable[tuple[int, Condition]], window: _Window) -> Text:
-    """Each slot shows the most notable condition of its time."""
+    """Renders a member's history. Each slot shows the most notable condition during its time."""
     order = list(MARKS)
-    shown: list[Condition | None] = [None] * window.slots
-    known = list(changes)
-    for number, (since_ms, condition) in enumerate(known):
-        until_ms = known[number + 1][0] if number + 1 < len(known) else window.end_ms - 1
+    slots: list[Condition | None] = [None] * window.slots
+    history = list(changes)
+    for number, (since_ms, condition) in enumerate(history):
+        until_ms = history[number + 1][0] if number + 1 < len(history) else window.end_ms - 1
         for slot in range(max(window.slot(since_ms), 0), min(window.slot(until_ms) + 1, window.slots)):
-            before = shown[slot]
+            before = slots[slot]
             if before is None or order.index(condition) < order.index(before):
-                shown[slot] = condition
-    return Text.assemble(*(" " if each is None else MARKS[each] for each in shown))
+                slots[slot] = condition
+    return Text.assemble(*(" " if condition is None else MARKS[condition] for condition in slots))
 
 
 def _load_rows(load: Load, ticks: Iterable[tuple[int, Slice]], window: _Window) -> Iterator[_Row]:
     """Yields a row for the load's throughput, and one for its failures if the window has any."""
-    shown = [(end_ms, counts) for end_ms, counts in ticks if end_ms > window.begin_ms]
-    ok = _by_slot(((end_ms, counts.ok) for end_ms, counts in shown), window)
-    failed = _by_slot(((end_ms, counts.fail) for end_ms, counts in shown), window)
-    unknown = _by_slot(((end_ms, counts.info) for end_ms, counts in shown), window)
-    latest = _last_second(shown) if load.phase == "running" else []
+    recent = [(end_ms, counts) for end_ms, counts in ticks if end_ms > window.begin_ms]
+    ok = _by_slot(((end_ms, counts.ok) for end_ms, counts in recent), window)
+    failed = _by_slot(((end_ms, counts.fail) for end_ms, counts in recent), window)
+    unknown = _by_slot(((end_ms, counts.info) for end_ms, counts in recent), window)
+    latest = _last_second(recent) if load.phase == "running" else []
     name = counted(load.users, "client") if load.users else "load"
     facts = _throughput_facts(latest) if latest else Text(load.phase, "dim")
     yield _Row(name, facts, _throughput_lane(ok))
@@ -236,7 +245,7 @@ def _throughput_facts(second: Sequence[Slice]) -> Text:
 def _throughput_lane(ok: Sequence[int]) -> Text:
     """Returns a bar for each slot, scaled so that the busiest slot gets the tallest."""
     top = max(ok, default=0) or 1
-    bars = "".join(BLOCKS[round(each / top * (len(BLOCKS) - 1))] if each else " " for each in ok)
+    bars = "".join(BLOCKS[round(count / top * (len(BLOCKS) - 1))] if count else " " for count in ok)
     return Text(bars, "green")
 
 
@@ -255,16 +264,16 @@ def _mark(ok: int, failed: int, unknown: int) -> tuple[str, str] | str:
 
 
 def _by_slot(counts: Iterable[tuple[int, int]], window: _Window) -> list[int]:
-    found = [0] * window.slots
+    sums = [0] * window.slots
     for end_ms, count in counts:
         slot = window.slot(end_ms - 1)
         if 0 <= slot < window.slots:
-            found[slot] += count
-    return found
+            sums[slot] += count
+    return sums
 
 
 def _is_shown(fault: Fault, window: _Window) -> bool:
-    """Tests whether a fault is pending, is active or ended within the lanes' time window."""
+    """Returns whether a fault is pending, is active, or ended within the lanes' time window."""
     if fault.phase in ("waiting", "standing", "healing"):
         return True
     return fault.began_ms is not None and (fault.ended_ms or window.end_ms) > window.begin_ms

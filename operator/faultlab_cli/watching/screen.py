@@ -1,4 +1,4 @@
-"""`faultlab top`: the picture, redrawn several times a second, or once."""
+"""`faultlab top`: prints the lab's state once, or redraws it several times a second."""
 
 import contextlib
 import os
@@ -39,46 +39,50 @@ def once(operator: OperatorPod, console: Console, namespace: str | None = None) 
 
 
 def watch(operator: OperatorPod, console: Console, namespace: str | None = None) -> None:
-    """Shows the lab until q is pressed; the terminal is then as it was."""
+    """Shows the lab on a full screen until q is pressed, and then restores the terminal."""
     feed, state, clock = Feed(follow(operator, BACK_S)), LabState(namespace), Clock(BACK_S * 1000)
-    trouble, first = "", 0
-    with keyboard() as pressed, Live(console=console, screen=True, auto_refresh=False) as live:
+    stream_error, first_line = "", 0
+    with keyboard() as read_keys, Live(console=console, screen=True, auto_refresh=False) as live:
         while True:
-            for key in pressed():
+            for key in read_keys():
                 if key in ("q", "Q"):
                     return
-                first = max(first + (key in DOWN) - (key in UP), 0)
-            until = time.monotonic() + FRAME_S
-            while (left_s := until - time.monotonic()) > 0:
-                for news in feed.take(left_s):
-                    if isinstance(news, Connection):
-                        trouble = news.trouble
+                first_line = max(first_line + (key in DOWN) - (key in UP), 0)
+            frame_end = time.monotonic() + FRAME_S
+            while (remaining_s := frame_end - time.monotonic()) > 0:
+                for update in feed.take(remaining_s):
+                    if isinstance(update, Connection):
+                        stream_error = update.trouble
                     else:
-                        state.apply(news)
-                        clock.synchronize(news.at_ms)
+                        state.apply(update)
+                        clock.synchronize(update.at_ms)
             lines = draw(state, clock.now_ms(), console.width) if state.at_ms else [Text("Connecting ...")]
-            first = max(min(first, len(lines) - console.height + 1), 0)
-            live.update(Group(*_page(lines, first, console.width, console.height, trouble)), refresh=True)
+            first_line = max(min(first_line, len(lines) - console.height + 1), 0)
+            live.update(
+                Group(*_page(lines, first_line, console.width, console.height, stream_error)), refresh=True
+            )
 
 
 def _page(lines: list[Text], first: int, width: int, height: int, trouble: str) -> list[Text]:
     """Renders as much as fits above the line of key hints."""
     room = max(height - 1, 1)
-    shown = lines[first : first + room]
-    shown += [Text()] * (room - len(shown))
+    visible = lines[first : first + room]
+    visible += [Text()] * (room - len(visible))
     hidden = len(lines) - room
-    foot = Text("q quits", "dim")
+    footer = Text("q quits", "dim")
     if hidden > 0:
-        foot.append(f"   ↑ ↓ show {hidden} more lines")
+        footer.append(f"   ↑ ↓ show {hidden} more lines")
     if trouble:
-        foot = Text(f"No news: {' '.join(trouble.split())}", "bold yellow")
-    foot.truncate(width, overflow="ellipsis")
-    return [*shown, foot]
+        footer = Text(f"No news: {' '.join(trouble.split())}", "bold yellow")
+    footer.truncate(width, overflow="ellipsis")
+    return [*visible, footer]
 
 
 class Clock:
-    """The operator's time, extrapolated from its events so that lanes advance while idle. The first event is
-    the lab's state `back_ms` ago."""
+    """The operator's time, extrapolated from its events so that lanes advance while nothing happens.
+
+    The first event is the lab's state `back_ms` ago.
+    """
 
     def __init__(self, back_ms: int) -> None:
         self._back_ms = back_ms
@@ -94,7 +98,10 @@ class Clock:
 
 @contextlib.contextmanager
 def keyboard() -> Iterator[Callable[[], list[str]]]:
-    """Keys as they are pressed, without Enter and unseen. None where no person types."""
+    """Yields a function that returns the keys pressed since its last call, without Enter and without echo.
+
+    If there is no terminal to read from, that function always returns an empty list.
+    """
     try:
         import termios  # Not available on Windows.
         import tty
@@ -105,16 +112,16 @@ def keyboard() -> Iterator[Callable[[], list[str]]]:
         yield list
         return
     terminal = sys.stdin.fileno()
-    before = termios.tcgetattr(terminal)
+    saved_attributes = termios.tcgetattr(terminal)
     try:
         tty.setcbreak(terminal, termios.TCSADRAIN)
-        changed = termios.tcgetattr(terminal)
+        attributes = termios.tcgetattr(terminal)
         # Ctrl-Z would leave the shell on this screen.
-        changed[6][termios.VSUSP] = b"\x00"
-        termios.tcsetattr(terminal, termios.TCSADRAIN, changed)
+        attributes[6][termios.VSUSP] = b"\x00"
+        termios.tcsetattr(terminal, termios.TCSADRAIN, attributes)
         yield lambda: _read_keys(terminal)
     finally:
-        termios.tcsetattr(terminal, termios.TCSADRAIN, before)
+        termios.tcsetattr(terminal, termios.TCSADRAIN, saved_attributes)
 
 
 def _read_keys(terminal: int) -> list[str]:

@@ -19,9 +19,9 @@ from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.watching.words import namespace_of
 
 HEADER: Final = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})" + "\n\n"
-"""An uploaded file begins with its pattern, here ShiViz's default, and a delimiter of executions: none."""
+"""The start of the file: its pattern, here ShiViz's default, and an empty delimiter of executions."""
 _NOT_A_CLOCK: Final = str.maketrans("{}\u2028\u2029", "()  ")
-"""Otherwise the pattern could take a message for a host and its clock, or end a line within it."""
+"""Replaces characters with which the pattern could take a message for a clock, or end a line within it."""
 
 
 def shiviz_log(marks: Iterable[Mark]) -> str:
@@ -48,7 +48,10 @@ def shiviz_log(marks: Iterable[Mark]) -> str:
 
 
 def _labels(namespaces: dict[str, str]) -> dict[str, str]:
-    """Names each host; with its namespace if there are several, since members' names repeat across them."""
+    """Returns each host's label.
+
+    It has the namespace if there are several, since names repeat across them.
+    """
     several = len(set(namespaces.values()) - {""}) > 1
     full = {f"{namespace}_{host}" if several else host: host for host, namespace in namespaces.items()}
     return {full[name]: label for name, label in host_labels(full).items()}

@@ -21,14 +21,18 @@ from faultlab.contract.observatory import (
 from faultlab_cli.watching.words import namespace_of
 
 KEPT: Final = 2400
-"""Changes of one member and ticks of one load: ten minutes of ticks."""
+"""How many changes of one member, and ticks of one load, are kept. That is ten minutes of ticks."""
 
 Condition: TypeAlias = Literal["leads", "claims", "away", "unsure", "serves"]
-"""`claims`: it takes itself for the leader, and others know better."""
+"""A member's condition.
+
+`claims`: it believes that it leads, but the others disagree. `away`: it is unreachable. `unsure`: it is not
+ready.
+"""
 
 
 class LabState:
-    """`apply` each change in the order in which it comes."""
+    """The lab's current objects and their recent history. Call `apply` with each change, in order."""
 
     def __init__(self, namespace: str | None = None) -> None:
         """Keeps only what belongs to `namespace`, if one is given."""
@@ -41,7 +45,7 @@ class LabState:
         self.faults: dict[str, Fault] = {}
         self.runs: dict[str, Run] = {}
         self.lanes: dict[tuple[str, str], deque[tuple[int, Condition]]] = {}
-        """State history by system and member: since when it was how."""
+        """The history of each member by system and name, as pairs of a start time and a condition."""
         self.ticks: dict[str, deque[tuple[int, Slice]]] = {}
         """Ticks by load, each with its end time."""
 
@@ -61,8 +65,8 @@ class LabState:
                     self._put(state, change.at_ms)
                 self._forget()
             case Gone():
-                for kept in (self.systems, self.loads, self.faults, self.runs):
-                    kept.pop(change.id, None)
+                for objects in (self.systems, self.loads, self.faults, self.runs):
+                    objects.pop(change.id, None)
                 self._forget()
             case Tick():
                 for load, counts in change.loads.items():
@@ -97,15 +101,16 @@ class LabState:
 
 
 def in_namespace(document: Any, namespace: str) -> Any:
-    """The part of a `Lab`, as plain JSON data, that belongs to one namespace."""
+    """Returns a `Lab`, as plain JSON data, with only the objects that belong to the namespace."""
     lab = msgspec.convert(document, Lab)
-    lists = ("systems", "loads", "faults", "runs", "spreads", "holds")
-    kept = {name: tuple(each for each in getattr(lab, name) if _belongs(each, namespace)) for name in lists}
+    kept: dict[str, tuple[Any, ...]] = {}
+    for name in ("systems", "loads", "faults", "runs", "spreads", "holds"):
+        kept[name] = tuple(state for state in getattr(lab, name) if _belongs(state, namespace))
     return msgspec.json.decode(msgspec.json.encode(msgspec.structs.replace(lab, **kept)))
 
 
 def _belongs(state: System | Load | Fault | Run, namespace: str) -> bool:
-    """A fault also belongs to the namespace of the system that it hits."""
+    """Returns whether an object belongs to the namespace. A fault also belongs to that of its system."""
     if isinstance(state, Run):
         return state.namespace == namespace
     target = state.system if isinstance(state, Fault) else None
@@ -113,7 +118,7 @@ def _belongs(state: System | Load | Fault | Run, namespace: str) -> bool:
 
 
 def condition_of(member: Member, leader: str | None) -> Condition:
-    """`leader`: whom the system's members agree on."""
+    """Returns the member's condition. `leader` is the leader on which the system's members agree."""
     if not member.reachable:
         return "away"
     if member.leader == member.name:

@@ -18,16 +18,18 @@ PATH: Final = "/v1/lab/stream"
 KEPT_S: Final = 3600
 """The length of the operator's history."""
 MARGIN_S: Final = 5
-"""A new operator starts a new stream: it is asked for a little more than was missed, as its clock may
-differ."""
+"""How much more than the missed time is requested on a reconnect. A new operator's clock may differ."""
 PAUSE_S: Final = 1.0
 TIMEOUT: Final = httpx.Timeout(10.0, read=25.0)
-"""A stream without news brings a comment every 10 s."""
+"""The read timeout is safe, because an idle stream sends a comment every 10 s."""
 MOST_WAITING: Final = 10_000
-"""Changes that are not taken yet; then the operator waits, and in the end leaves some out."""
+"""The limit on received changes that are not yet taken.
+
+Beyond it the operator waits, and later drops some.
+"""
 LONGEST_WAIT_S: Final = 10.0
 SETTLED_S: Final = 1.0
-"""The past comes at once: after so much silence it is over."""
+"""The past changes arrive at once, so after this much silence all of them have arrived."""
 
 
 class Connection(NamedTuple):
@@ -41,25 +43,25 @@ News: TypeAlias = Change | Connection
 
 
 def follow(operator: OperatorPod, back_s: int) -> Iterator[News]:
-    """Begins with the lab as it was `back_s` ago, and never ends.
+    """Yields the lab's state `back_s` ago, and then its changes forever. Reconnects after a disconnect.
 
-    Raises CliError where another try cannot help: the operator has no such stream, or its world has ended.
+    Raises CliError if retrying cannot help: the operator has no such stream, or its world has ended.
     """
-    last, broken, last_contact = "", False, time.monotonic()
+    last_event_id, is_broken, last_contact = "", False, time.monotonic()
     while True:
-        missed_s = int(time.monotonic() - last_contact) + MARGIN_S if last else back_s
+        missed_s = int(time.monotonic() - last_contact) + MARGIN_S if last_event_id else back_s
         path = f"{PATH}?back={min(missed_s, KEPT_S)}"
-        trouble = "the operator has ended the stream"
+        reason = "the operator has ended the stream"
         try:
-            with operator.stream(path, headers={"Last-Event-ID": last}, timeout=TIMEOUT) as response:
+            with operator.stream(path, headers={"Last-Event-ID": last_event_id}, timeout=TIMEOUT) as response:
                 for event_id, change in events(response.iter_lines()):
-                    last = event_id
-                    if broken:
+                    last_event_id = event_id
+                    if is_broken:
                         yield Connection("")
-                    broken, last_contact = False, time.monotonic()
+                    is_broken, last_contact = False, time.monotonic()
                     yield change
         except (OperatorAway, Unreachable) as error:
-            trouble = str(error)
+            reason = str(error)
         except ApiError as error:
             if error.http_status == httpx.codes.NOT_FOUND:
                 raise CliError(
@@ -68,14 +70,14 @@ def follow(operator: OperatorPod, back_s: int) -> Iterator[News]:
                 ) from error
             raise
         operator.check_not_ended()
-        if not broken:
-            yield Connection(trouble)
-        broken = True
+        if not is_broken:
+            yield Connection(reason)
+        is_broken = True
         time.sleep(PAUSE_S)
 
 
 def events(lines: Iterable[str]) -> Iterator[tuple[str, Change]]:
-    """Server-sent events, each with its id. Event types of later versions are skipped."""
+    """Parses server-sent events into changes, each with its id. Event types of later versions are skipped."""
     decode = msgspec.json.Decoder(Change).decode
     event_id = ""
     for line in lines:
@@ -98,43 +100,47 @@ class Feed:
         threading.Thread(target=self._run, args=(news,), name="lab's stream", daemon=True).start()
 
     def take(self, wait_s: float) -> list[News]:
-        """Returns the received items, waiting up to `wait_s` for the first. Raises the error that ended the
-        stream."""
-        found: list[News] = []
+        """Returns the received events, waiting up to `wait_s` for the first.
+
+        Raises the error that ended the stream.
+        """
+        received: list[News] = []
         try:
-            each = self._waiting.get(timeout=wait_s)
+            event = self._waiting.get(timeout=wait_s)
             while True:
-                if isinstance(each, BaseException):
-                    raise each
-                found.append(each)
-                if len(found) >= MOST_WAITING:
-                    return found
-                each = self._waiting.get_nowait()
+                if isinstance(event, BaseException):
+                    raise event
+                received.append(event)
+                if len(received) >= MOST_WAITING:
+                    return received
+                event = self._waiting.get_nowait()
         except queue.Empty:
-            return found
+            return received
 
     def _run(self, news: Iterator[News]) -> None:
         try:
-            for each in news:
-                self._waiting.put(each)
+            for event in news:
+                self._waiting.put(event)
         except BaseException as error:
             self._waiting.put(error)
 
 
 def until_now(feed: Feed, back_s: int) -> Iterator[Change]:
-    """Returns the changes so far of a feed that began `back_s` ago; raises CliError where the stream
-    breaks."""
+    """Yields the changes of a feed that began `back_s` ago, up to the present.
+
+    Raises CliError if the stream breaks off.
+    """
     now_ms: int | None = None
     deadline = time.monotonic() + LONGEST_WAIT_S
     while time.monotonic() < deadline:
-        found = feed.take(SETTLED_S if now_ms is not None else LONGEST_WAIT_S)
-        for each in found:
-            if isinstance(each, Connection):
-                raise CliError(each.trouble)
+        received = feed.take(SETTLED_S if now_ms is not None else LONGEST_WAIT_S)
+        for event in received:
+            if isinstance(event, Connection):
+                raise CliError(event.trouble)
             if now_ms is None:
-                now_ms = each.at_ms + back_s * 1000
-            yield each
-            if each.at_ms >= now_ms and back_s:
+                now_ms = event.at_ms + back_s * 1000
+            yield event
+            if event.at_ms >= now_ms and back_s:
                 return
-        if not found:
+        if not received:
             return

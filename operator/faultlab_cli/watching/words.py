@@ -12,15 +12,17 @@ from faultlab.contract.observatory import Change, Fault, Lab, Mark, Run
 MOST_REMEMBERED: Final = 20_000
 """The limit on remembered events; the oldest is forgotten."""
 QUIET_MS: Final = 10_000
-"""A member's repeats within this period are suppressed: one that is cut off campaigns several times a
-second."""
+"""A member's repeated event is suppressed within this period.
+
+A member that is cut off campaigns several times a second.
+"""
 
 
 class MarkExtractor:
     """Reports each change once, however often the lab's state is sent."""
 
     def __init__(self, since_ms: int, namespace: str | None = None) -> None:
-        """Filters out earlier events and those of other namespaces (None: nothing)."""
+        """Drops events before `since_ms` and, if `namespace` is given, those of other namespaces."""
         self._since_ms = since_ms
         self._namespace = namespace
         self._reported: OrderedDict[tuple[str | None, str], int] = OrderedDict()
@@ -35,16 +37,16 @@ class MarkExtractor:
                     yield from self.new_marks(run)
                 return
             case Fault():
-                namespace, found = namespace_of(change.id), list(marks_of_fault(change))
+                namespace, marks = namespace_of(change.id), list(marks_of_fault(change))
             case Run():
-                namespace, found = change.namespace, list(marks_of_run(change))
+                namespace, marks = change.namespace, list(marks_of_run(change))
             case Mark():
-                namespace, found = namespace_of(change.of or ""), [change]
+                namespace, marks = namespace_of(change.of or ""), [change]
             case _:
                 return
         if self._namespace not in (None, namespace):
             return
-        for mark in found:
+        for mark in marks:
             if mark.at_ms >= self._since_ms and self._is_new(mark):
                 yield msgspec.structs.replace(mark, namespace=namespace or None)
 
@@ -58,16 +60,16 @@ class MarkExtractor:
 
 
 def namespace_of(id_: str) -> str:
-    """Returns the namespace of a system, load or fault."""
+    """Returns the namespace within the id of a system, load or fault."""
     return id_.partition("/")[2].partition("/")[0]
 
 
 def marks_of_fault(fault: Fault) -> Iterator[Mark]:
-    """Its lifecycle steps, named as in a run's events."""
+    """Yields a mark for each step of the fault's lifecycle so far, named as in a run's events."""
     name = fault.id.rpartition("/")[2]
-    does = f"{name} {fault.does}" if fault.does else f"{name} begins"
+    injection_text = f"{name} {fault.does}" if fault.does else f"{name} begins"
     for event, at_ms, description in (
-        ("Injected", fault.began_ms, does),
+        ("Injected", fault.began_ms, injection_text),
         ("EffectObserved", fault.observed_ms, f"probes prove that {name} is in effect"),
         ("Healed", fault.ended_ms, f"{name} healed"),
         ("HealVerified", fault.verified_ms, f"probes prove that {name} is healed"),
@@ -79,11 +81,11 @@ def marks_of_fault(fault: Fault) -> Iterator[Mark]:
 
 
 def marks_of_run(run: Run) -> Iterator[Mark]:
-    """Its phases and its verdict."""
+    """Yields a mark for each phase of the run so far, and for its verdict."""
     for phase in run.phases:
         if phase.name != "Done":
             yield Mark(phase.began_ms, "PhaseChanged", f"{run.name}: phase {phase.name}", of=run.id)
     if run.verdict is not None and run.ended_ms is not None:
-        why = f": {'; '.join(run.reasons)}" if run.reasons else ""
+        reasons = f": {'; '.join(run.reasons)}" if run.reasons else ""
         weight: Weight = "alarm" if run.verdict == "Fail" else "news"
-        yield Mark(run.ended_ms, "Verdict", f"{run.name}: {run.verdict}{why}", weight, of=run.id)
+        yield Mark(run.ended_ms, "Verdict", f"{run.name}: {run.verdict}{reasons}", weight, of=run.id)

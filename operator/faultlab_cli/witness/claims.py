@@ -13,7 +13,7 @@ _PREFIXES: Final = ("", "k", "m", "g", "t")
 
 
 def seconds(text: str, *, signed: bool = False) -> float:
-    """Parses a duration as Go writes it."""
+    """Parses a duration as Go writes it, and returns seconds. Raises CliError."""
     if not re.fullmatch(f"0|{'[-+]?' if signed else ''}({_PART})+", text):
         raise CliError(f"{text!r} is not a duration: write for example 50ms or 1m30s")
     total = sum(float(number) * _SECONDS[unit] for number, unit in re.findall(_PART, text))
@@ -21,25 +21,26 @@ def seconds(text: str, *, signed: bool = False) -> float:
 
 
 def share(text: str) -> float:
-    found = re.fullmatch(f"{_NUMBER} ?%?", text)
-    if found is None or float(found[1]) > 100:
+    """Parses a percentage, and returns it as a fraction from 0 to 1. Raises CliError."""
+    match = re.fullmatch(f"{_NUMBER} ?%?", text)
+    if match is None or float(match[1]) > 100:
         raise CliError(f"{text!r} is not a percentage: write a number from 0 to 100")
-    return float(found[1]) / 100
+    return float(match[1]) / 100
 
 
 def bits_per_s(text: str) -> float:
-    """Parses a rate as tc does, where `bps` means bytes."""
-    found = re.fullmatch(f"{_NUMBER} ?([kmgt]?)(bit|bps)", text.lower())
-    if found is None or not float(found[1]):
+    """Parses a rate as tc does, where `bps` means bytes, and returns bits per second. Raises CliError."""
+    match = re.fullmatch(f"{_NUMBER} ?([kmgt]?)(bit|bps)", text.lower())
+    if match is None or not float(match[1]):
         raise CliError(f"{text!r} is not a rate: write for example 512kbit or 10Mbit")
-    return float(found[1]) * 1000.0 ** _PREFIXES.index(found[2]) * (8 if found[3] == "bps" else 1)
+    return float(match[1]) * 1000.0 ** _PREFIXES.index(match[2]) * (8 if match[3] == "bps" else 1)
 
 
 def size_bytes(text: str) -> float:
-    found = re.fullmatch(f"{_NUMBER} ?([kmgt]?)(i?)b?", text.lower())
-    if found is None:
+    match = re.fullmatch(f"{_NUMBER} ?([kmgt]?)(i?)b?", text.lower())
+    if match is None:
         raise CliError(f"{text!r} is not a size: write for example 256MB or 1GiB")
-    return float(found[1]) * (1024.0 if found[3] else 1000.0) ** _PREFIXES.index(found[2])
+    return float(match[1]) * (1024.0 if match[3] else 1000.0) ** _PREFIXES.index(match[2])
 
 
 class LinkClaim(NamedTuple):
@@ -54,7 +55,7 @@ class LinkClaim(NamedTuple):
     """The share of packets that skip the delay, which is how netem reorders."""
     bits_per_s: float = 0
     burst_bytes: float = 0
-    """The size of the token bucket: so much may pass at any speed before the rate applies."""
+    """The size of the token bucket: this much may pass at any speed before the rate applies."""
 
     @classmethod
     def from_options(

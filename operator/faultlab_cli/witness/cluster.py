@@ -33,10 +33,10 @@ _TIMEOUT_S: Final = 15.0
 
 
 def locate(pod: Document, container: str | None = None) -> PodAt:
-    """Raises AgentError for a pod in which there is nothing to measure."""
-    at, name = located(pod, container), pod["metadata"]["name"]
-    if at is not None:
-        return at
+    """Returns where the pod's container runs. Raises AgentError if there is nothing to measure."""
+    location, name = located(pod, container), pod["metadata"]["name"]
+    if location is not None:
+        return location
     if container is None or located_network(pod) is None:
         raise AgentError(f"pod {name} is not running")
     raise AgentError(f"pod {name} has no started container {container}")
@@ -48,14 +48,17 @@ def _meets_other_criteria(pod: Document, selector: Selector) -> bool:
     annotations = pod["metadata"].get("annotations") or {}
     phases = selector.pod_phase_selectors or ("Pending", "Running")
     return (
-        all(each.holds(labels) for each in selector.expression_selectors)
+        all(expression.holds(labels) for expression in selector.expression_selectors)
         and selector.annotation_selectors.items() <= annotations.items()
         and pod.get("status", {}).get("phase") in phases
     )
 
 
 class Cluster(ExitStack):
-    """A context manager. Methods raise CliError; `post` raises AgentError for a failure on one node."""
+    """Reads a cluster's pods, and calls their nodes' agents. Use it as a context manager.
+
+    Methods raise CliError; `post` raises AgentError for a failure on one node.
+    """
 
     def __init__(self, kube: Kube, lab_namespace: str) -> None:
         super().__init__()
@@ -65,7 +68,7 @@ class Cluster(ExitStack):
         self._failures: list[str] = []
 
     def experiment(self, kind: str, namespace: str, name: str) -> Document | None:
-        namespace, name = (quote(part, safe="") for part in (namespace, name))
+        namespace, name = (quote(segment, safe="") for segment in (namespace, name))
         return self._kube.find(f"/apis/{API_VERSION}/namespaces/{namespace}/{kind.lower()}/{name}")
 
     def pod(self, namespace: str, name: str) -> Document | None:
@@ -75,8 +78,11 @@ class Cluster(ExitStack):
     def select(self, selector: Selector, default_namespace: str) -> list[Document]:
         """Returns the selected pods. As in Chaos Mesh, pods given by name override all other criteria."""
         if selector.pods:
-            named = (self.pod(namespace, name) for namespace, some in selector.pods.items() for name in some)
-            return [pod for pod in named if pod is not None]
+            named: list[Document] = []
+            for namespace, names in selector.pods.items():
+                candidates = (self.pod(namespace, name) for name in names)
+                named += [pod for pod in candidates if pod is not None]
+            return named
         nodes = set(selector.nodes)
         if selector.node_selectors:
             nodes |= {node["metadata"]["name"] for node in self._list("nodes", None, selector.node_selectors)}
@@ -90,15 +96,17 @@ class Cluster(ExitStack):
         return pods
 
     def addresses_in(self, namespace: str) -> AddressSet:
-        """Those of its pods and, if they can be read, of its Services."""
-        found = [each for pod in self._list("pods", namespace, {}) for each in addresses_of(pod)]
+        """Returns the addresses of the namespace's pods and, if they can be read, of its Services."""
+        addresses: list[str] = []
+        for pod in self._list("pods", namespace, {}):
+            addresses += addresses_of(pod)
         with suppress(ApiError):
             for service in self._list("services", namespace, {}):
-                found += [each for each in service["spec"].get("clusterIPs") or () if each != "None"]
-        return AddressSet.of(found)
+                addresses += [ip for ip in service["spec"].get("clusterIPs") or () if ip != "None"]
+        return AddressSet.of(addresses)
 
     def controller(self, pod: Document) -> Document | None:
-        """The object that has created the pod; None if there is none, or if it cannot be read."""
+        """Returns the object that created the pod; None if there is none, or if it cannot be read."""
         for owner in pod["metadata"].get("ownerReferences") or ():
             if owner.get("controller"):
                 try:
@@ -109,7 +117,7 @@ class Cluster(ExitStack):
         return None
 
     def node_memory_bytes(self, name: str) -> float | None:
-        """The node's capacity; None if it cannot be read."""
+        """Returns the node's memory capacity, or None if it cannot be read."""
         try:
             node = self._kube.find(self._kube.resource("nodes").path(None, name)) or {}
             return quantity(str(node["status"]["capacity"]["memory"]))
@@ -117,10 +125,13 @@ class Cluster(ExitStack):
             return None
 
     def operator_pod(self) -> PodAt:
-        """Returns a pod that is under no fault, as a control. Raises AgentError."""
+        """Returns the operator's pod, which is under no fault and so serves as a control.
+
+        Raises AgentError.
+        """
         for pod in self._list("pods", self._lab_namespace, {APP_NAME: "faultlab-operator"}):
-            if (at := located(pod)) is not None and at.runs:
-                return at
+            if (location := located(pod)) is not None and location.runs:
+                return location
         raise AgentError("the lab's operator, whose pod serves as the control, is not running")
 
     async def post(self, node: str, path: str, body: msgspec.Struct, answer: type[T], wait_ms: int = 0) -> T:
@@ -135,8 +146,8 @@ class Cluster(ExitStack):
                 raise AgentError(msgspec.json.decode(response.content, type=Problem).error)
             return msgspec.json.decode(response.content, type=answer)
         except (httpx.HTTPError, msgspec.DecodeError) as error:
-            why = self._failures[-1] if self._failures else error
-            raise AgentError(f"the agent of node {node} does not answer: {why}") from error
+            reason = self._failures[-1] if self._failures else error
+            raise AgentError(f"the agent of node {node} does not answer: {reason}") from error
 
     @cached_property
     def _client(self) -> httpx.Client:
@@ -151,9 +162,17 @@ class Cluster(ExitStack):
         return self.enter_context(Forwarder(api_server(self._kube)))
 
     def _port(self, node: str) -> int:
+        """Returns a local port that leads to the node's agent, and opens it on first use."""
         if node not in self._ports:
             agents = map(located, self._list("pods", self._lab_namespace, {APP_NAME: AGENT_APP}))
-            agent = next((at for at in agents if at is not None and at.runs and at.node == node), None)
+            agent = next(
+                (
+                    location
+                    for location in agents
+                    if location is not None and location.runs and location.node == node
+                ),
+                None,
+            )
             if agent is None:
                 raise AgentError(f"no agent runs on node {node}")
             pod = PodName(self._lab_namespace, agent.ref.name)
@@ -162,10 +181,10 @@ class Cluster(ExitStack):
         return self._ports[node]
 
     def _check_namespace(self, namespace: str) -> None:
-        found = self._kube.find(self._kube.resource("namespaces").path(None, namespace))
-        if found is None:
+        namespace_object = self._kube.find(self._kube.resource("namespaces").path(None, namespace))
+        if namespace_object is None:
             raise CliError(f"there is no namespace {namespace}")
-        if (found["metadata"].get("labels") or {}).get(CHAOS) != "enabled":
+        if (namespace_object["metadata"].get("labels") or {}).get(CHAOS) != "enabled":
             raise CliError(
                 f"measuring sends traffic from pods and traces their processes, which namespace {namespace} "
                 f"does not allow: `{self._kube.kubectl} label namespace {namespace} {CHAOS}=enabled`"
@@ -175,5 +194,5 @@ class Cluster(ExitStack):
         self, plural: str, namespace: str | None, labels: dict[str, str], fields: dict[str, str] | None = None
     ) -> list[Document]:
         selectors = {"labelSelector": labels, "fieldSelector": fields}
-        params = {name: ",".join(map("=".join, some.items())) for name, some in selectors.items() if some}
+        params = {name: ",".join(map("=".join, terms.items())) for name, terms in selectors.items() if terms}
         return self._kube.items(self._kube.resource(plural).path(namespace), params=params)

@@ -34,6 +34,8 @@ _STRESSOR_BYTES: Final = 16 * _MIB
 
 @dataclass(frozen=True)
 class Target:
+    """The container to measure. `lookups` are the names to resolve for a DNSChaos."""
+
     cluster: Cluster
     pod: Document
     container: str
@@ -41,17 +43,22 @@ class Target:
     lookups: Sequence[str] = ()
 
     async def observe(self, aspect: Aspect, path: str = "/") -> Observation:
-        at = locate(self.pod, self.container)
-        request = Observe(at.ref, aspect, _WINDOW_MS, path)
-        return await self.cluster.post(at.node, "/v1/observe", request, Observation, _WINDOW_MS)
+        location = locate(self.pod, self.container)
+        request = Observe(location.ref, aspect, _WINDOW_MS, path)
+        return await self.cluster.post(location.node, "/v1/observe", request, Observation, _WINDOW_MS)
 
     async def figures(self, aspect: Aspect, path: str = "/") -> dict[str, float]:
+        """Observes the container, and returns the measured figures.
+
+        Raises AgentError if it is not running.
+        """
         observation = await self.observe(aspect, path)
         if not observation.running:
             raise AgentError("its container is not running")
         return observation.figures
 
     def limit(self, resource: str) -> float:
+        """Returns the container's limit for `cpu` or `memory`, or infinity if it has none."""
         limit = container_spec(self.pod, self.container).get("resources", {}).get("limits", {}).get(resource)
         try:
             return math.inf if limit is None else quantity(str(limit))
@@ -60,7 +67,8 @@ class Target:
 
 
 def _combined(results: Sequence[Result], figures: dict[str, float] | None = None) -> Result:
-    return Result(all_of(each.verdict for each in results), "; ".join(x.measured for x in results), figures)
+    verdict = all_of(result.verdict for result in results)
+    return Result(verdict, "; ".join(result.measured for result in results), figures)
 
 
 async def _pod(experiment: Experiment, target: Target) -> Result:
@@ -73,12 +81,12 @@ async def _pod(experiment: Experiment, target: Target) -> Result:
         return Result("confirmed", "its container is not running")
     if status.get("image", "").rpartition("/")[2].startswith("pause:"):
         return Result("confirmed", f"its container runs {status['image']} in place of its program")
-    seen = await target.observe("activity")
-    if not seen.running:
+    observation = await target.observe("activity")
+    if not observation.running:
         return Result("confirmed", "its process is gone")
-    stopped = seen.figures["stoppedShare"]
+    stopped = observation.figures["stoppedShare"]
     text = f"its process was stopped {stopped * 100:.0f} % of the time"
-    return Result(confirmed_if(stopped > 1 - _IDLE), text, seen.figures)
+    return Result(confirmed_if(stopped > 1 - _IDLE), text, observation.figures)
 
 
 async def _time(experiment: Experiment, target: Target) -> Result:
@@ -118,11 +126,11 @@ def _calls(spec: Spec, method: str, figures: dict[str, float]) -> Result:
         return Result(verdict, f"{failed:,} of {calls:,} {method} calls failed with {error}")
     delay_ms, mean_ms = seconds(_io_delay(spec)) * 1000, figures[f"{method}.seconds"] * 1000 / calls
     margin = delay_ms * (chance * TOLERANCE + Z * math.sqrt(chance * (1 - chance) / calls))
-    least, most = delay_ms * chance - margin, delay_ms * chance + margin + _DISK_MS
+    min_ms, max_ms = delay_ms * chance - margin, delay_ms * chance + margin + _DISK_MS
     text = f"{calls:,} {method} calls took {mean_ms:.1f} ms on average"
-    if least <= mean_ms <= most and least < _DISK_MS / 2:
+    if min_ms <= mean_ms <= max_ms and min_ms < _DISK_MS / 2:
         return Result("inconclusive", f"{text}, which the disk alone could explain")
-    return Result(confirmed_if(least <= mean_ms <= most), text)
+    return Result(confirmed_if(min_ms <= mean_ms <= max_ms), text)
 
 
 def _io_delay(spec: Spec) -> str:
@@ -156,8 +164,8 @@ def _cpu(stressor: Stressor, figures: dict[str, float], limit: float) -> Result:
 def _memory(stressor: Stressor, figures: dict[str, float], target: Target) -> Result:
     if "foreignBytes" not in figures:
         return Result("inconclusive", "its container has no memory cgroup")
-    held = figures["foreignBytes"]
-    text = f"added processes hold {held / _MIB:,.0f} MiB"
+    used_bytes = figures["foreignBytes"]
+    text = f"added processes hold {used_bytes / _MIB:,.0f} MiB"
     if not stressor.size:
         return Result("inconclusive", f"{text}; without a size, Chaos Mesh's stressor takes nothing")
     if stressor.size.endswith("%"):
@@ -177,14 +185,16 @@ def _memory(stressor: Stressor, figures: dict[str, float], target: Target) -> Re
         )
     # The size is accepted as a total or per worker.
     totals = (claimed, claimed * stressor.workers)
-    near = (each * (1 - TOLERANCE) <= held <= each * (1 + TOLERANCE) + _STRESSOR_BYTES for each in totals)
+    near = (
+        total * (1 - TOLERANCE) <= used_bytes <= total * (1 + TOLERANCE) + _STRESSOR_BYTES for total in totals
+    )
     return Result(confirmed_if(any(near)), text, figures)
 
 
 async def _dns(experiment: Experiment, target: Target) -> Result:
-    """A name may fail for everybody, so a pod under no fault looks it up as well."""
+    """Resolves names in the pod. A name may fail for everybody, so a pod under no fault resolves it too."""
     patterns = experiment.spec.patterns
-    exact = [each for each in patterns if not {"*", "?"} & set(each)]
+    exact = [pattern for pattern in patterns if not {"*", "?"} & set(pattern)]
     if patterns and "*" not in patterns and not (exact or target.lookups):
         return Result("inconclusive", "all patterns have wildcards: give a matching name with --lookup")
 
@@ -196,22 +206,22 @@ async def _dns(experiment: Experiment, target: Target) -> Result:
 
     results = []
     for name in target.lookups or exact[:4] or [""]:
-        got = await resolve(locate(target.pod, target.container), name)
+        observed = await resolve(locate(target.pod, target.container), name)
         control = await resolve(target.cluster.operator_pod(), name)
-        text = f"{name or 'kubernetes.default'}: {_answers(got)} (control: {_answers(control)})"
-        if "ok" not in (*got.outcomes, *control.outcomes):
+        text = f"{name or 'kubernetes.default'}: {_answers(observed)} (control: {_answers(control)})"
+        if "ok" not in (*observed.outcomes, *control.outcomes):
             results.append(Result("inconclusive", text))
         elif experiment.spec.action == "error":
-            results.append(Result(confirmed_if("ok" not in got.outcomes), text))
+            results.append(Result(confirmed_if("ok" not in observed.outcomes), text))
         else:
-            invented = set(got.addresses) - {"", *control.addresses}
-            results.append(Result(confirmed_if(len(invented) == len(got.addresses)), text))
+            invented = set(observed.addresses) - {"", *control.addresses}
+            results.append(Result(confirmed_if(len(invented) == len(observed.addresses)), text))
     return _combined(results)
 
 
 def _answers(got: traffic.Outcomes) -> str:
     return ", ".join(
-        sorted({address or each for each, address in zip(got.outcomes, got.addresses, strict=True)})
+        sorted({address or outcome for outcome, address in zip(got.outcomes, got.addresses, strict=True)})
     )
 
 
@@ -236,6 +246,8 @@ def _memory_claim(size: str) -> str:
 
 
 class Kind(NamedTuple):
+    """How to describe and how to measure the claim of one kind of experiment."""
+
     claim: Callable[[Spec], str]
     measure: Callable[[Experiment, Target], Awaitable[Result]]
     """Raises AgentError if the container cannot be measured, and CliError for an invalid claim."""

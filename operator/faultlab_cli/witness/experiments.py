@@ -1,4 +1,4 @@
-"""Finds the pods of a Chaos Mesh experiment, has each measured, and judges the whole by its `mode`.
+"""Finds the pods of a Chaos Mesh experiment, measures each, and judges the whole by its `mode`.
 
 The experiment's status is trusted for one thing only: which pods were chosen. Without it, all candidates are
 measured, and the right number of them must show the effect.
@@ -28,7 +28,7 @@ from faultlab_operator.faults.pods import PodAt, located_network, protection
 MAX_PODS: Final = 32
 _AT_ONCE: Final = 3
 _SAMPLED_PEERS: Final = 2
-"""For a NetworkChaos without a target, which affects the traffic to every pod."""
+"""How many peers are measured for a NetworkChaos without a target, which affects the traffic to every pod."""
 _RECOVERY: Final = timedelta(seconds=5)
 
 
@@ -44,7 +44,7 @@ class Witness:
         lookups: Sequence[str],
         since: datetime | None = None,
     ) -> None:
-        """`since` is when it began, if that is not the time at which it was applied."""
+        """`since` is when the experiment began, if that is not the time at which it was applied."""
         self._since = since or experiment.metadata.creation_timestamp
         self._cluster = cluster
         self._experiment = experiment
@@ -64,14 +64,14 @@ class Witness:
             if experiment.kind in KINDS
             else str(spec.http or spec.link_claim())
         )
-        long_over = experiment.why_inactive(now() - _RECOVERY)
+        ended_earlier = experiment.why_inactive(now() - _RECOVERY)
         start = Start(self._since) if self._since else Start(now() - LOOK_BACK, assumed=True)
         verdict, summary = await self._judge(start)
         findings = sorted(self._findings, key=lambda finding: finding.subject)
-        if long_over and any(each.verdict == "confirmed" for each in findings):
-            verdict, summary = "mismatch", f"{long_over}, but the effect is still there"
-        elif verdict == "mismatch" and (over := experiment.why_inactive(now())):
-            verdict, summary = "inconclusive", f"{summary}, but {over}"
+        if ended_earlier and any(finding.verdict == "confirmed" for finding in findings):
+            verdict, summary = "mismatch", f"{ended_earlier}, but the effect is still there"
+        elif verdict == "mismatch" and (ended := experiment.why_inactive(now())):
+            verdict, summary = "inconclusive", f"{summary}, but {ended}"
         if experiment.metadata.creation_timestamp is None:
             summary += "; the manifest is not applied in this cluster"
         if experiment.kills and start.assumed and verdict != "confirmed":
@@ -80,6 +80,7 @@ class Witness:
         return Report(name, verdict, claim, summary, findings)
 
     async def _judge(self, start: Start) -> tuple[Verdict, str]:
+        """Measures the selected pods. Returns the overall verdict, and a sentence that sums it up."""
         spec = self._spec
         if spec.remote_cluster:
             return "inconclusive", f"it acts on the cluster {spec.remote_cluster}"
@@ -102,23 +103,26 @@ class Witness:
             verdicts += await asyncio.gather(*(self._requests_to(pod, pods) for pod in pods))
         else:
             verdicts += await asyncio.gather(*map(self._traffic_of, pods))
-        least, most = selection.bounds(len(verdicts), spec.rounds_up)
-        expected = f"{least}" if least == most else f"{least} to {most}"
-        found = verdicts.count("confirmed")
-        summary = f"found on {found} of {counted(len(verdicts), 'pod')}, expected on {expected}"
-        if selection.mode == "random-max-percent" and not found:
+        minimum, maximum = selection.bounds(len(verdicts), spec.rounds_up)
+        expected = f"{minimum}" if minimum == maximum else f"{minimum} to {maximum}"
+        confirmed = verdicts.count("confirmed")
+        summary = f"found on {confirmed} of {counted(len(verdicts), 'pod')}, expected on {expected}"
+        if selection.mode == "random-max-percent" and not confirmed:
             return "inconclusive", f"{summary}, but Chaos Mesh can also draw no pod"
         # An effect in both directions also shows on the pods at the other end.
-        return some_of(verdicts, least, len(verdicts) if spec.direction == "both" else most), summary
+        return some_of(verdicts, minimum, len(verdicts) if spec.direction == "both" else maximum), summary
 
     def _narrowed(self, selection: Selection, selector_key: str) -> Selection:
+        """Returns a selection of the pods that Chaos Mesh chose, or `selection` if its status names none."""
         chosen = self._experiment.chosen(selector_key)
         return Selection(Selector(pods=chosen), "all") if chosen else selection
 
     def _vanished(self, pods: list[Document], selector: Selector) -> list[Verdict]:
         """Judges the pods that Chaos Mesh chose, or that are named for a pod-kill, and that do not exist."""
         present = {(pod["metadata"]["namespace"], pod["metadata"]["name"]) for pod in pods}
-        named = {(namespace, name) for namespace, some in selector.pods.items() for name in some}
+        named: set[tuple[str, str]] = set()
+        for namespace, names in selector.pods.items():
+            named.update((namespace, name) for name in names)
         deletes = self._spec.action == "pod-kill"
         if self._experiment.chosen("."):
             result = Result("confirmed" if deletes else "inconclusive", "the pod is gone")
@@ -154,29 +158,34 @@ class Witness:
         return await self._measured(subject, KINDS[self._experiment.kind].measure(self._experiment, target))
 
     async def _requests_to(self, pod: Document, selected: Sequence[Document]) -> Verdict:
-        """Chaos Mesh also affects what a pod sends, so the requests come from one that is not selected."""
+        """Measures HTTP requests to the pod.
+
+        Chaos Mesh also affects what a pod sends, so the requests come from a pod that is not selected.
+        """
 
         async def measure() -> Result:
             assert self._spec.http is not None
-            target, names = locate(pod), {each["metadata"]["name"] for each in selected}
+            target, names = locate(pod), {selected_pod["metadata"]["name"] for selected_pod in selected}
             neighbours = self._cluster.select(Selector(), target.ref.namespace)
-            places = (located_network(each) for each in neighbours if not protection(each))
-            others = (each for each in places if each and each.runs and each.ref.name not in names)
+            locations = (located_network(neighbour) for neighbour in neighbours if not protection(neighbour))
+            others = (other for other in locations if other and other.runs and other.ref.name not in names)
             source = next(others, None) or self._cluster.operator_pod()
             return await witness_http(self._cluster, source, target, self._spec.http)
 
         return await self._measured(pod["metadata"]["name"], measure())
 
     async def _traffic_of(self, pod: Document) -> Verdict:
-        spec, at = self._spec, located_network(pod)
-        if at is None:
+        spec, location = self._spec, located_network(pod)
+        if location is None:
             return self._note(Finding(pod["metadata"]["name"], "inconclusive", "the pod is not running"))
         verdicts = []
         if spec.external_targets:
-            outside = witness_external(self._cluster, at, spec, self._cluster.addresses_in(at.ref.namespace))
-            verdicts.append(await self._measured(f"{at.ref.name} → outside", outside))
+            outside = witness_external(
+                self._cluster, location, spec, self._cluster.addresses_in(location.ref.namespace)
+            )
+            verdicts.append(await self._measured(f"{location.ref.name} → outside", outside))
         if spec.target or not spec.external_targets:
-            verdicts.append(await self._links_of(pod, at))
+            verdicts.append(await self._links_of(pod, location))
         return all_of(verdicts)
 
     async def _measured(self, subject: str, measuring: Awaitable[Result]) -> Verdict:
@@ -191,26 +200,32 @@ class Witness:
         spec = self._spec
         anybody = Selection(Selector(namespaces=(at.ref.namespace,)), "all")
         selection = self._narrowed(spec.target, ".Target") if spec.target else anybody
-        found = self._cluster.select(selection.selector, self._namespace)
-        found = [each for each in found if not each["metadata"].get("deletionTimestamp")]
+        candidates = self._cluster.select(selection.selector, self._namespace)
+        candidates = [
+            candidate for candidate in candidates if not candidate["metadata"].get("deletionTimestamp")
+        ]
         owner = pod["metadata"].get("ownerReferences")
-        found.sort(key=lambda each: each["metadata"].get("ownerReferences") != owner)  # Its siblings first.
-        places = map(located_network, found)
-        peers = [each for each in places if each and each.runs and each.ref.uid != at.ref.uid]
+        candidates.sort(
+            key=lambda candidate: candidate["metadata"].get("ownerReferences") != owner
+        )  # Its siblings first.
+        locations = map(located_network, candidates)
+        peers = [peer for peer in locations if peer and peer.runs and peer.ref.uid != at.ref.uid]
         peers = peers if spec.target else peers[:_SAMPLED_PEERS]
         if not 0 < len(peers) <= MAX_PODS:
-            why = f"{len(peers)} running pods are at the other end; 1 to {MAX_PODS} can be measured"
-            return self._note(Finding(at.ref.name, "inconclusive", why))
+            reason = f"{len(peers)} running pods are at the other end; 1 to {MAX_PODS} can be measured"
+            return self._note(Finding(at.ref.name, "inconclusive", reason))
 
-        async def with_peer(peer: PodAt) -> Verdict:
+        async def measure_peer(peer: PodAt) -> Verdict:
             edges = {"to": [(at, peer)], "from": [(peer, at)], "both": [(at, peer), (peer, at)]}
             return all_of(await asyncio.gather(*(self._link(*edge) for edge in edges[spec.direction])))
 
-        least, _ = selection.bounds(len(peers), spec.rounds_up)
-        _, most = selection.bounds(len(found), spec.rounds_up)
-        return some_of(await asyncio.gather(*map(with_peer, peers)), least, most)
+        minimum, _ = selection.bounds(len(peers), spec.rounds_up)
+        _, maximum = selection.bounds(len(candidates), spec.rounds_up)
+        return some_of(await asyncio.gather(*map(measure_peer, peers)), minimum, maximum)
 
     def _link(self, source: PodAt, target: PodAt) -> asyncio.Task[Verdict]:
+        """Returns the task that measures one direction of a link. Each direction is measured only once."""
+
         async def measure() -> Verdict:
             claim, amounts = self._spec.link_claim(), self._spec.amounts()
             # Other measurements from the same pod would take a share of its bandwidth.

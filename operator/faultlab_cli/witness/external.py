@@ -23,15 +23,18 @@ _MAX_NAMES: Final = 64
 
 
 async def witness_external(agents: AgentClient, pod: PodAt, spec: Spec, inside: AddressSet) -> Result:
-    """`inside` are addresses of the cluster, which a range may contain too. Raises AgentError."""
+    """Measures a NetworkChaos on the pod's connections to its external targets. Raises AgentError.
+
+    `inside` are the cluster's own addresses, which are ignored even if a target's range contains them.
+    """
     claim = spec.link_claim()
     is_delay = claim.delay_ms and claim == LinkClaim(delay_ms=claim.delay_ms, jitter_ms=claim.jitter_ms)
     if claim.loss != 1 and not is_delay:
         return Result("inconclusive", "towards outside hosts, only a plain delay or a cut can be measured")
-    targets = [host_and_port(each) for each in spec.external_targets]
+    targets = [host_and_port(target) for target in spec.external_targets]
     addresses = await _addresses(agents, pod, [host for host, _ in targets])
     request = traffic.WatchConnections(pod.ref, _WINDOW_MS)
-    seen = await agents.post(
+    observed = await agents.post(
         pod.node, "/v1/traffic/connections", request, traffic.SeenConnections, _WINDOW_MS
     )
 
@@ -40,22 +43,24 @@ async def witness_external(agents: AgentClient, pod: PodAt, spec: Spec, inside: 
         named = any(packed in addresses[host] and port in (0, connection.port) for host, port in targets)
         return named and packed not in inside and packed not in NEVER_EXTERNAL
 
-    connections = list(filter(is_claimed, seen.connections))
+    connections = list(filter(is_claimed, observed.connections))
     return (
         _cut(connections) if claim.loss == 1 else _delay(connections, claim, 1 + (spec.direction == "both"))
     )
 
 
 async def _addresses(agents: AgentClient, pod: PodAt, hosts: Sequence[str]) -> dict[str, AddressSet]:
-    found = dict.fromkeys(hosts, AddressSet())
+    resolved = dict.fromkeys(hosts, AddressSet())
     for host in hosts:
         with suppress(ValueError):  # A name.
-            found[host] = AddressSet.of([host])
-    if names := [host for host, addresses in found.items() if not addresses][:_MAX_NAMES]:
+            resolved[host] = AddressSet.of([host])
+    if names := [host for host, addresses in resolved.items() if not addresses][:_MAX_NAMES]:
         request = traffic.LookUp(pod.ref, tuple(names), _LOOKUP_MS)
-        answer = await agents.post(pod.node, "/v1/traffic/lookup", request, traffic.LookedUp, _LOOKUP_MS)
-        found |= {name: AddressSet.of(each.addresses) for name, each in zip(names, answer.names, strict=True)}
-    return found
+        response = await agents.post(pod.node, "/v1/traffic/lookup", request, traffic.LookedUp, _LOOKUP_MS)
+        resolved |= {
+            name: AddressSet.of(lookup.addresses) for name, lookup in zip(names, response.names, strict=True)
+        }
+    return resolved
 
 
 def _no_traffic() -> Result:
@@ -63,23 +68,23 @@ def _no_traffic() -> Result:
 
 
 def _cut(connections: Sequence[SeenConnection]) -> Result:
-    if answered := sum(each.answered for each in connections):
+    if answered := sum(connection.answered for connection in connections):
         return Result("mismatch", f"the hosts answered on {counted(answered, 'connection')}")
-    if stuck := sum(each.unanswered for each in connections):
+    if stuck := sum(connection.unanswered for connection in connections):
         return Result("confirmed", f"the hosts did not answer on {counted(stuck, 'connection')}")
     return _no_traffic()
 
 
 def _delay(connections: Sequence[SeenConnection], claim: LinkClaim, directions: int) -> Result:
-    answered = [each for each in connections if each.answered]
+    answered = [connection for connection in connections if connection.answered]
     if not answered:
         return _no_traffic()
     # The kernel's average of an older connection follows a change slowly.
-    new = [each for each in answered if each.is_new]
-    took_ms = statistics.median(each.round_trip_ms for each in new or answered)
-    least_ms = (claim.delay_ms - claim.jitter_ms) * directions * (1 - TOLERANCE)
+    new = [connection for connection in answered if connection.is_new]
+    took_ms = statistics.median(connection.round_trip_ms for connection in new or answered)
+    min_ms = (claim.delay_ms - claim.jitter_ms) * directions * (1 - TOLERANCE)
     text, figures = f"round trips to the hosts take {took_ms:.1f} ms", {"roundTripMs": took_ms}
-    if took_ms < max(least_ms, claim.delay_ms / 10):
+    if took_ms < max(min_ms, claim.delay_ms / 10):
         is_certain = bool(new) or took_ms < claim.delay_ms / 10
         return Result("mismatch" if is_certain else "inconclusive", text, figures)
     if took_ms > 2 * claim.delay_ms * directions:

@@ -10,16 +10,20 @@ from faultlab_operator.faults.network.figures import TOLERANCE
 
 Verdict: TypeAlias = Literal["confirmed", "mismatch", "inconclusive"]
 Z: Final = 3.0
-"""Standard errors that sampling may account for."""
+"""How many standard errors sampling may account for."""
 
 
 class Result(NamedTuple):
+    """The outcome of one measurement. `measured` describes in words what was found."""
+
     verdict: Verdict
     measured: str
     figures: dict[str, float] | None = None
 
 
 class Finding(msgspec.Struct, frozen=True):
+    """The result for one subject, such as a pod, a container or a link."""
+
     subject: str
     verdict: Verdict
     measured: str
@@ -27,6 +31,8 @@ class Finding(msgspec.Struct, frozen=True):
 
 
 class Report(msgspec.Struct, frozen=True):
+    """The result for one experiment, with the findings that it rests on."""
+
     name: str
     verdict: Verdict
     claim: str
@@ -39,12 +45,15 @@ def confirmed_if(condition: bool) -> Verdict:
 
 
 def all_of(verdicts: Iterable[Verdict]) -> Verdict:
-    found = set(verdicts)
-    return "mismatch" if "mismatch" in found else "confirmed" if found == {"confirmed"} else "inconclusive"
+    """Returns mismatch if any verdict is, confirmed if all are, and otherwise inconclusive."""
+    distinct = set(verdicts)
+    if "mismatch" in distinct:
+        return "mismatch"
+    return "confirmed" if distinct == {"confirmed"} else "inconclusive"
 
 
 def some_of(verdicts: Sequence[Verdict], least: int, most: int) -> Verdict:
-    """Judges a claim about between `least` and `most` of several subjects."""
+    """Judges the claim that between `minimum` and `maximum` of the subjects show the effect."""
     confirmed = verdicts.count("confirmed")
     if not verdicts:
         return "inconclusive"
@@ -54,7 +63,7 @@ def some_of(verdicts: Sequence[Verdict], least: int, most: int) -> Verdict:
 
 
 def judge_share(hits: int, trials: int, claimed: float) -> Verdict:
-    """Compares Wilson's interval with the claim. To confirm it, half and double must be ruled out."""
+    """Judges a claimed probability by Wilson's interval. To confirm it, half and double must be ruled out."""
     if not trials:
         return "inconclusive"
     hits = min(hits, trials)

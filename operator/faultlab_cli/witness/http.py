@@ -18,14 +18,14 @@ from faultlab_operator.faults.pods import PodAt, ways
 
 _REQUESTS: Final = 3
 _SERVER_MS: Final = 50
-"""What a quick server may take by itself."""
+"""The time that a quick server may take by itself."""
 _PATIENCE_MS: Final = 3000
 
 
 async def witness_http(agents: AgentClient, source: PodAt, target: PodAt, spec: HttpSpec) -> Result:
-    """Raises AgentError."""
-    if why := _why_unmeasurable(spec):
-        return Result("inconclusive", why)
+    """Sends requests from `source` to `target`, and judges the responses by the spec. Raises AgentError."""
+    if reason := _why_unmeasurable(spec):
+        return Result("inconclusive", reason)
     addresses = ways(source.addresses, target.addresses)
     if not addresses:
         return Result("inconclusive", "the pods have no address family in common")
@@ -58,13 +58,14 @@ def _why_unmeasurable(spec: HttpSpec) -> str:
 
 
 def judge(answers: Sequence[Fetched], spec: HttpSpec) -> Result:
-    """Pure. Bodies and headers are compared, and never shown."""
-    outcomes = {each.outcome for each in answers}
+    """Judges the responses by the spec. Their bodies and headers are compared, but never shown."""
+    outcomes = {response.outcome for response in answers}
     if outcomes & {"unreachable", "notHttp"}:
         return Result("inconclusive", f"no HTTP server could be reached on port {spec.port}")
     if "timeout" in outcomes:
-        return Result("inconclusive", f"no answer within {max(x.took_ms for x in answers) / 1000:.0f} s")
-    answered = [each for each in answers if each.outcome == "ok"]
+        longest_s = max(response.took_ms for response in answers) / 1000
+        return Result("inconclusive", f"no answer within {longest_s:.0f} s")
+    answered = [response for response in answers if response.outcome == "ok"]
     if spec.abort:
         aborted = len(answers) - len(answered)
         results = [Result(confirmed_if(not answered), f"{aborted} of {len(answers)} requests were aborted")]
@@ -72,14 +73,19 @@ def judge(answers: Sequence[Fetched], spec: HttpSpec) -> Result:
         return Result("inconclusive", "a connection was closed without an answer")
     else:
         results = [*_delay(answers, spec), *_changes(answers, spec)]
-    verdict, text = all_of(each.verdict for each in results), "; ".join(each.measured for each in results)
-    if verdict == "mismatch" and spec.selects_responses and not all(_is_selected(x, spec) for x in answered):
+    verdict = all_of(result.verdict for result in results)
+    text = "; ".join(result.measured for result in results)
+    if (
+        verdict == "mismatch"
+        and spec.selects_responses
+        and not all(_is_selected(response, spec) for response in answered)
+    ):
         return Result("inconclusive", f"{text}, but code or response_headers may select other responses")
-    return Result(verdict, text, {"tookMs": min(each.took_ms for each in answers)})
+    return Result(verdict, text, {"tookMs": min(response.took_ms for response in answers)})
 
 
 def _delay(answers: Sequence[Fetched], spec: HttpSpec) -> Iterator[Result]:
-    claimed_ms, took_ms = seconds(spec.delay or "0") * 1000, min(each.took_ms for each in answers)
+    claimed_ms, took_ms = seconds(spec.delay or "0") * 1000, min(response.took_ms for response in answers)
     if not claimed_ms:
         return
     text = f"the answer took {took_ms:.0f} ms"
@@ -98,42 +104,50 @@ def _changes(answers: Sequence[Fetched], spec: HttpSpec) -> Iterator[Result]:
             yield Result("inconclusive", "a change to the request does not show in the answer")
         return
     if replace.code:
-        statuses = sorted({each.status for each in answers})
+        statuses = sorted({response.status for response in answers})
         yield Result(confirmed_if(statuses == [replace.code]), f"status {', '.join(map(str, statuses))}")
     for name, value in (*replace.headers.items(), *patch.headers):
-        found = all(str(value) in _values(each, name) for each in answers)
+        found = all(str(value) in _values(response, name) for response in answers)
         yield Result(confirmed_if(found), f"the header {name} {'is' if found else 'is not'} as claimed")
     if replace.body or patch.body:
         yield _body(answers, spec)
 
 
 def _body(answers: Sequence[Fetched], spec: HttpSpec) -> Result:
-    if spec.method == "HEAD" or any(len(each.body) >= traffic.MAX_FETCHED_BYTES for each in answers):
+    if spec.method == "HEAD" or any(len(response.body) >= traffic.MAX_FETCHED_BYTES for response in answers):
         return Result("inconclusive", "the body was not read in full")
     if spec.patch.body is None:
-        same = all(each.body == spec.replace.body_bytes for each in answers)
+        same = all(response.body == spec.replace.body_bytes for response in answers)
         return Result(confirmed_if(same), f"the body {'is' if same else 'is not'} the replacement")
     with suppress(ValueError, RecursionError):
         patch = json.loads(spec.patch.body.value)
-        patched = all(_has_patch(json.loads(each.body), patch) for each in answers)
+        patched = all(_has_patch(json.loads(response.body), patch) for response in answers)
         return Result(confirmed_if(patched), f"the body {'has' if patched else 'lacks'} the patch")
     return Result("inconclusive", "the body or the patch is not JSON")
 
 
 def _has_patch(value: Any, patch: Any) -> bool:
-    """Whether this merge patch (RFC 7396) would change nothing."""
+    """Returns whether applying this merge patch (RFC 7396) to the value would change nothing."""
     if not isinstance(patch, dict):
         return bool(value == patch)
-    return isinstance(value, dict) and all(
-        name not in value if inner is None else name in value and _has_patch(value[name], inner)
-        for name, inner in patch.items()
-    )
+    if not isinstance(value, dict):
+        return False
+    for name, inner in patch.items():
+        if inner is None:  # The patch removes this field.
+            if name in value:
+                return False
+        elif name not in value or not _has_patch(value[name], inner):
+            return False
+    return True
 
 
 def _values(answer: Fetched, name: str) -> list[str]:
-    """A header's lines, and their parts between commas."""
-    lines = [value for each, value in answer.headers if each.lower() == name.lower()]
-    return [*lines, *(part.strip() for line in lines for part in line.split(","))]
+    """Returns each line of a header, and also each of their comma-separated values."""
+    lines = [value for header, value in answer.headers if header.lower() == name.lower()]
+    values = list(lines)
+    for line in lines:
+        values += [value.strip() for value in line.split(",")]
+    return values
 
 
 def _is_selected(answer: Fetched, spec: HttpSpec) -> bool:

@@ -24,7 +24,7 @@ class Replace(_Part, frozen=True):
 
     @property
     def decoded_body(self) -> bytes | None:
-        """None if it is not base64, which Chaos Mesh demands and many manifests ignore."""
+        """The decoded body; None if it is not base64, as Chaos Mesh demands but many manifests ignore."""
         try:
             return base64.b64decode(self.body.replace("\n", ""), validate=True)
         except ValueError:
@@ -48,7 +48,10 @@ class Patch(_Part, frozen=True):
 
 
 class HttpSpec(_Part, frozen=True):
-    """Chaos Mesh applies `abort`, `delay`, `replace` and `patch` in this order, and stops after an abort."""
+    """The spec of an HTTPChaos.
+
+    Chaos Mesh applies `abort`, `delay`, `replace` and `patch` in this order, and stops after an abort.
+    """
 
     target: Literal["Request", "Response"]
     port: Annotated[int, msgspec.Meta(ge=0, le=65_535)] = 0
@@ -56,11 +59,11 @@ class HttpSpec(_Part, frozen=True):
     path: str = ""
     request_headers: dict[str, _Value] = {}
     code: _Status = 0
-    """Selects responses, as `response_headers` does."""
+    """The status of the responses to affect. Like `response_headers`, it is a condition and not an effect."""
     response_headers: dict[str, _Value] = {}
     tls: dict[str, str] = {}
     percent: Annotated[float, msgspec.Meta(ge=0, le=100)] = 100
-    """Chaos Mesh has no such field here, but manifests often do."""
+    """The share of requests to affect. Chaos Mesh has no such field here, but manifests often do."""
 
     abort: bool = False
     delay: str = ""
@@ -83,6 +86,8 @@ class HttpSpec(_Part, frozen=True):
             "replace": msgspec.structs.replace(self.replace, code=0) != Replace(),
             "patch": self.patch != Patch(),
         }
-        what = "abort" if self.abort else ", ".join(name for name, given in effects.items() if given)
+        description = "abort" if self.abort else ", ".join(name for name, value in effects.items() if value)
         requests = " ".join(filter(None, (self.method, self.path or "*")))
-        return f"{what or 'no effect'} for the {self.target.lower()}s of {requests} on port {self.port}"
+        return (
+            f"{description or 'no effect'} for the {self.target.lower()}s of {requests} on port {self.port}"
+        )

@@ -14,13 +14,14 @@ _FIRST_PODS_WITHIN: Final = timedelta(seconds=3)
 
 
 class Start(NamedTuple):
-    """The moment from which kills count."""
+    """The time from which kills count."""
 
     at: datetime
     assumed: bool = False
-    """Nobody has said when the experiment began, so this is LOOK_BACK ago."""
+    """Whether the real start is unknown, so that `at` is LOOK_BACK ago."""
 
     def confirm(self, event: str, moment: datetime) -> Result:
+        """Returns a confirmed result for an event that happened at this time."""
         after_s = (moment - self.at).total_seconds()
         if self.assumed:
             return Result("confirmed", f"{event} {max(0, LOOK_BACK.total_seconds() - after_s):.0f} s ago")
@@ -33,14 +34,16 @@ class Start(NamedTuple):
 
 def container_killed(status: Mapping[str, Any], start: Start) -> Result:
     ended = status.get("state", {}).get("terminated") or status.get("lastState", {}).get("terminated") or {}
-    if ended.get("finishedAt") and (moment := datetime.fromisoformat(ended["finishedAt"])) >= start.at:
-        return start.confirm(f"its container ended with code {ended.get('exitCode')}", moment)
+    if ended.get("finishedAt") and (finished_at := datetime.fromisoformat(ended["finishedAt"])) >= start.at:
+        return start.confirm(f"its container ended with code {ended.get('exitCode')}", finished_at)
     return Result("mismatch", f"its container has not ended {start}")
 
 
 def pod_killed(pod: Document, controller: Document | None, start: Start) -> Result:
-    """Confirms a pod that is being deleted, or that has replaced another. A container's restart does not
-    count. `controller` is the pod's owner, if it could be read."""
+    """Confirms the kill of a pod that is being deleted, or that has replaced another.
+
+    A container's restart does not count. `controller` is the pod's owner, if it could be read.
+    """
     if (deleted := _deleted_at(pod)) is not None and deleted >= start.at:
         return start.confirm("the pod was deleted", deleted)
     created = _created_at(pod)
@@ -59,8 +62,10 @@ def pod_killed(pod: Document, controller: Document | None, start: Start) -> Resu
 
 
 def without_replaced(pods: list[Document], start: Start) -> list[Document]:
-    """Leaves out each terminating pod that already has a successor, so that one kill counts once, and those
-    that were deleted before the start."""
+    """Returns the pods without those deleted before the start, and those that already have a successor.
+
+    That makes each kill count only once.
+    """
     staying = [pod for pod in pods if _deleted_at(pod) is None]
     successors = Counter(_owners(pod) for pod in staying if _created_at(pod) >= start.at)
     for pod in pods:
@@ -83,7 +88,10 @@ def _created_at(obj: Document) -> datetime:
 
 
 def _deleted_at(pod: Document) -> datetime | None:
-    """`deletionTimestamp` is the end of the grace period."""
+    """Returns when the pod's deletion was requested, or None.
+
+    `deletionTimestamp` is the end of the grace period.
+    """
     metadata = pod["metadata"]
     if not metadata.get("deletionTimestamp"):
         return None

@@ -24,9 +24,9 @@ _MAX_IN_FLIGHT: Final = 200
 _MAX_SENDING_S: Final = 6.0
 _SATURATING_S: Final = 2.0
 _MAX_SATURATING_S: Final = 10.0
-"""The longest that an agent sends."""
+"""The longest time for which an agent sends."""
 _OVERLOAD: Final = 3
-"""A rate is measured by offering so many times as much."""
+"""A rate is measured by offering this many times as much."""
 _ETHERNET_BITS: Final = 14 * 8
 _MIN_SAMPLES: Final = 10
 _MIN_JITTER_MS: Final = 5.0
@@ -41,7 +41,10 @@ async def witness_link(
     port: int | None = None,
     amounts: Mapping[str, Amount] | None = None,
 ) -> Finding:
-    """Uses the cluster's first address family. `amounts` are the claim's shares that netem would change."""
+    """Measures the link from `source` to `target`, in the cluster's first address family.
+
+    `amounts` are the claim's shares that netem would change.
+    """
     subject = f"{source.ref.name} → {target.ref.name}"
     forth, back = probes.paths(source, target), probes.paths(target, source)
     if not forth:
@@ -62,7 +65,7 @@ async def witness_link(
         if source.node != target.node and figures["received"] and (claim.delay_ms or not any(claim)):
             returned = await send(back[0], min(count, 100), gap_s)
             if returned:
-                figures["reverseDelayMs"] = statistics.median(each.transit_ms for each in returned)
+                figures["reverseDelayMs"] = statistics.median(arrival.transit_ms for arrival in returned)
         if claim.bits_per_s and figures["received"]:
             size = int(min(max(claim.bits_per_s / 8 / 50, MIN_DATAGRAM_BYTES), MAX_DATAGRAM_BYTES))
             bits = (size + header_bytes) * 8
@@ -72,35 +75,41 @@ async def witness_link(
                 remark = f"; it takes too long to use up the buffer of {claim.burst_bytes:,.0f} bytes"
     except AgentError as error:
         return Finding(subject, "inconclusive", str(error))
-    verdict, how = judge_amounts(figures, claim, amounts or {}, same_clock=source.node == target.node)
-    return Finding(subject, verdict, _describe(figures) + remark + how, figures)
+    verdict, amounts_remark = judge_amounts(
+        figures, claim, amounts or {}, same_clock=source.node == target.node
+    )
+    return Finding(subject, verdict, _describe(figures) + remark + amounts_remark, figures)
 
 
 def judge_amounts(
     figures: dict[str, float], claim: LinkClaim, amounts: Mapping[str, Amount], *, same_clock: bool
 ) -> tuple[Verdict, str]:
-    """Accepts the shares as they are written, which the lab injects, and as netem changes them. Returns the
-    verdict and a remark that says how the two differ."""
+    """Judges the figures by the shares as written, which the lab injects, and as netem changes them.
+
+    Either reading can confirm the claim. Returns the verdict, and a remark that says how the two differ.
+    """
     verdict = all_of(judge(figures, claim, same_clock=same_clock))
-    remark = "".join(f"; {each}" for each in amounts.values())
+    remark = "".join(f"; {amount}" for amount in amounts.values())
     if verdict == "confirmed" or not amounts:
         return verdict, remark
     effective = _in_netem(claim, amounts)
     if effective is None:
         return "inconclusive", remark
-    other = all_of(judge(figures, effective, same_clock=same_clock))
-    return (verdict if other == "mismatch" else other), remark
+    effective_verdict = all_of(judge(figures, effective, same_clock=same_clock))
+    return (verdict if effective_verdict == "mismatch" else effective_verdict), remark
 
 
 def _in_netem(claim: LinkClaim, amounts: Mapping[str, Amount]) -> LinkClaim | None:
-    """None if a share would be too small to tell from no fault."""
-    if not all(each.measurable for each in amounts.values()):
+    """Returns the claim with the shares that netem really applies; None if one is too small to measure."""
+    if not all(amount.measurable for amount in amounts.values()):
         return None
-    return claim._replace(**{name: each.effective or 0 for name, each in amounts.items()})
+    return claim._replace(**{name: amount.effective or 0 for name, amount in amounts.items()})
 
 
 def _pace(claim: LinkClaim, packet_bytes: int) -> tuple[int, float]:
-    """Returns enough datagrams for the rarest claimed effect, and a gap at which they fill no queue."""
+    """Returns a count of datagrams that suffices for the rarest effect, and a gap in seconds that fills no
+    queue.
+    """
     rarest = min(filter(None, (claim.loss, claim.duplicate, claim.corrupt)), default=1)
     count = min(max(_WANTED_HITS / rarest, _MIN_DATAGRAMS), _MAX_DATAGRAMS)
     gap_s = max(_MIN_GAP_S, claim.delay_ms / 1000 / _MAX_IN_FLIGHT)
@@ -111,8 +120,10 @@ def _pace(claim: LinkClaim, packet_bytes: int) -> tuple[int, float]:
 
 
 def _saturating_train(claim: LinkClaim, packet_bits: int) -> tuple[int, float] | None:
-    """Returns the count and gap of datagrams that use up the burst and then exceed the rate for long enough;
-    None if that would take too long."""
+    """Returns the count and gap (in seconds) of datagrams that use up the burst and then exceed the rate.
+
+    Returns None if sending them for long enough would take too long.
+    """
     packet_s = packet_bits / claim.bits_per_s
     burst_s = claim.burst_bytes * 8 / ((_OVERLOAD - 1) * claim.bits_per_s)
     sending_s = burst_s + max(_SATURATING_S, 3 * _MIN_SAMPLES * packet_s)
@@ -125,18 +136,21 @@ def _saturating_train(claim: LinkClaim, packet_bits: int) -> tuple[int, float] |
 
 
 def summarize(arrivals: Sequence[Arrival], sent: int, claim: LinkClaim) -> dict[str, float]:
-    first: dict[int, Arrival] = {}
-    for each in arrivals:
-        first.setdefault(each.sequence, each)
-    highest = itertools.accumulate(first, max)
+    """Returns the counts, the delay and the jitter of the datagrams that arrived."""
+    first_copies: dict[int, Arrival] = {}
+    for arrival in arrivals:
+        first_copies.setdefault(arrival.sequence, arrival)
+    highest = itertools.accumulate(first_copies, max)
     figures: dict[str, float] = {
         "sent": sent,
-        "received": len(first),
-        "duplicated": len(arrivals) - len(first),
-        "corrupted": sum(not each.intact for each in first.values()),
-        "reordered": sum(sequence < most for sequence, most in zip(first, highest, strict=True)),
+        "received": len(first_copies),
+        "duplicated": len(arrivals) - len(first_copies),
+        "corrupted": sum(not arrival.intact for arrival in first_copies.values()),
+        "reordered": sum(
+            sequence < highest_so_far for sequence, highest_so_far in zip(first_copies, highest, strict=True)
+        ),
     }
-    times = sorted(each.transit_ms for each in first.values())
+    times = sorted(arrival.transit_ms for arrival in first_copies.values())
     times = times[int(len(times) * claim.undelayed) :]
     if len(times) >= _MIN_SAMPLES:
         low, median, high = statistics.quantiles(times)
@@ -148,15 +162,18 @@ def summarize(arrivals: Sequence[Arrival], sent: int, claim: LinkClaim) -> dict[
 def summarize_rate(
     arrivals: Sequence[Arrival], packet_bits: int, claim: LinkClaim | None = None
 ) -> dict[str, float]:
-    """Skips what the claimed burst lets through, and the first half of the rest for a burst that the claim
-    does not mention."""
+    """Returns the measured and the offered rate, or an empty dict if there are too few arrivals.
+
+    It skips what the claimed burst lets through, and the first half of the rest, in case there is a burst
+    that the claim does not mention.
+    """
     if claim is not None and claim.burst_bytes:
         arrivals = _after_burst(arrivals, packet_bits, claim)
     steady = arrivals[len(arrivals) // 2 :]
     if len(steady) < _MIN_SAMPLES:
         return {}
     first, last = steady[0], steady[-1]
-    gaps_ns = [later.received_ns - each.received_ns for each, later in itertools.pairwise(steady)]
+    gaps_ns = [later.received_ns - earlier.received_ns for earlier, later in itertools.pairwise(steady)]
     gap_ns, typical_ns = statistics.fmean(gaps_ns), statistics.median(gaps_ns)
     if typical_ns > 1e6:  # Other traffic stretches some gaps; shorter ones than this are blurred by batching.
         gap_ns = min(gap_ns, typical_ns)
@@ -169,10 +186,10 @@ def summarize_rate(
 
 
 def _after_burst(arrivals: Sequence[Arrival], packet_bits: int, claim: LinkClaim) -> Sequence[Arrival]:
-    """Returns the arrivals from the moment at which more had been sent than rate and burst allow."""
-    for index, each in enumerate(arrivals):
-        sent_bits = (each.sequence - arrivals[0].sequence) * packet_bits
-        refilled_bits = (each.sent_ns - arrivals[0].sent_ns) / 1e9 * claim.bits_per_s
+    """Returns the arrivals from the time at which more had been sent than the rate and the burst allow."""
+    for index, arrival in enumerate(arrivals):
+        sent_bits = (arrival.sequence - arrivals[0].sequence) * packet_bits
+        refilled_bits = (arrival.sent_ns - arrivals[0].sent_ns) / 1e9 * claim.bits_per_s
         if sent_bits - refilled_bits >= claim.burst_bytes * 8:
             return arrivals[index:]
     return ()
@@ -231,12 +248,12 @@ def _judge_delay(figures: dict[str, float], claim: LinkClaim, *, same_clock: boo
 def _judge_rate(figures: dict[str, float], claimed: float) -> Verdict:
     if "bitsPerSecond" not in figures:
         return "inconclusive"
-    got, offered = figures["bitsPerSecond"], figures["offeredBitsPerSecond"]
-    if got <= claimed * (1 + TOLERANCE) and offered < got * (1 + 2 * TOLERANCE):
+    measured, offered = figures["bitsPerSecond"], figures["offeredBitsPerSecond"]
+    if measured <= claimed * (1 + TOLERANCE) and offered < measured * (1 + 2 * TOLERANCE):
         return "inconclusive"  # The sender was the bottleneck.
     # The kernel's shapers count each packet's Ethernet header too, which matters for small packets.
-    framed = got * (1 + _ETHERNET_BITS / figures.get("packetBits", math.inf))
-    return confirmed_if(got <= claimed * (1 + TOLERANCE) and framed >= claimed * (1 - TOLERANCE))
+    framed = measured * (1 + _ETHERNET_BITS / figures.get("packetBits", math.inf))
+    return confirmed_if(measured <= claimed * (1 + TOLERANCE) and framed >= claimed * (1 - TOLERANCE))
 
 
 def _describe(figures: dict[str, float]) -> str:

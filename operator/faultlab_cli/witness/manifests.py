@@ -31,10 +31,10 @@ _VERBATIM: Final = frozenset(
         "annotations",
         "pods",
         *("headers", "request_headers", "response_headers", "queries"),
-        *(f"{each}Selectors" for each in ("label", "annotation", "field", "node")),
+        *(f"{prefix}Selectors" for prefix in ("label", "annotation", "field", "node")),
     }
 )
-"""Maps with the user's own keys. To drop an empty value from a selector would select more pods."""
+"""Maps with the user's own keys, which are not normalized: dropping an empty value would select more pods."""
 _QUOTED: Final = frozenset({"value", "correlation", "loss", "duplicate", "corrupt", "reorder", "jitter"})
 """Numbers that Chaos Mesh wants as strings, and people often write without quotes."""
 _OF_EVERY_KIND: Final = ("selector", "mode", "value", "duration", "remoteCluster", "scheduler")
@@ -52,8 +52,10 @@ class Expression(_Part, frozen=True):
     values: tuple[str, ...] = ()
 
     def holds(self, labels: dict[str, str]) -> bool:
-        found = labels.get(self.key) in self.values if self.operator.endswith("In") else self.key in labels
-        return found == (self.operator in ("In", "Exists"))
+        is_present = (
+            labels.get(self.key) in self.values if self.operator.endswith("In") else self.key in labels
+        )
+        return is_present == (self.operator in ("In", "Exists"))
 
 
 class Selector(_Part, frozen=True):
@@ -69,6 +71,8 @@ class Selector(_Part, frozen=True):
 
 
 class Selection(_Part, frozen=True):
+    """A selector, with the `mode` and `value` that say how many of its pods are affected."""
+
     selector: Selector
     mode: Literal["one", "all", "fixed", "fixed-percent", "random-max-percent"]
     value: str = ""
@@ -79,10 +83,10 @@ class Selection(_Part, frozen=True):
             return (1, 1) if self.mode == "one" else (candidates, candidates)
         if not (self.value.isdecimal() and len(self.value) < 10):
             raise CliError(f'mode {self.mode} needs a number, such as value: "2"')
-        rounded = math.ceil if rounds_up else math.floor
-        most = int(self.value) if self.mode == "fixed" else rounded(candidates * int(self.value) / 100)
-        most = max(1, min(most, candidates))
-        return (1 if self.mode == "random-max-percent" else most), most
+        round_count = math.ceil if rounds_up else math.floor
+        maximum = int(self.value) if self.mode == "fixed" else round_count(candidates * int(self.value) / 100)
+        maximum = max(1, min(maximum, candidates))
+        return (1 if self.mode == "random-max-percent" else maximum), maximum
 
 
 class _Reorder(_Part, frozen=True):
@@ -113,7 +117,7 @@ class Stressor(_Part, frozen=True):
     workers: Annotated[int, msgspec.Meta(ge=1)] = 1
     load: Annotated[int, msgspec.Meta(ge=0, le=100)] = 100
     size: str = ""
-    """A percentage is one of the node's memory."""
+    """The amount of memory. A percentage refers to the node's memory."""
     options: tuple[str, ...] = ()
 
 
@@ -123,24 +127,24 @@ class _Stressors(_Part, frozen=True):
 
 
 class Spec(Selection, frozen=True):
-    """The fields of all kinds."""
+    """The spec of an experiment, with the fields of all kinds."""
 
     action: str = ""
     duration: str = ""
     container_names: tuple[str, ...] = ()
     remote_cluster: str = ""
     grace_period: Annotated[int, msgspec.Meta(ge=0)] = 0
-    """In seconds."""
+    """The grace period of a pod-kill, in seconds."""
 
     scheduler: _Scheduler | None = None
-    """Only in Chaos Mesh 1, as is `container_name`."""
+    """The schedule. Only Chaos Mesh 1 has this field and `container_name`."""
     container_name: str = ""
 
     target: Selection | None = None
     direction: Literal["to", "from", "both"] = "to"
     external_targets: tuple[str, ...] = ()
     delay: _Netem | str = _Netem()
-    """A string for IOChaos."""
+    """The delay: an object for NetworkChaos, and a string for IOChaos."""
     loss: _Netem = _Netem()
     duplicate: _Netem = _Netem()
     corrupt: _Netem = _Netem()
@@ -160,11 +164,13 @@ class Spec(Selection, frozen=True):
     patterns: tuple[str, ...] = ()
 
     http: HttpSpec | None = None
-    """The own fields of an HTTPChaos, several of which mean something else in the other kinds."""
+    """The fields specific to an HTTPChaos, several of which mean something else in the other kinds."""
 
     @property
     def hits_all_containers(self) -> bool:
-        """Chaos Mesh ignores `containerNames` for these."""
+        """Whether the action hits all containers of a pod, because Chaos Mesh ignores `containerNames` for
+        it.
+        """
         return self.action in ("pod-kill", "pod-failure")
 
     @property
@@ -173,11 +179,11 @@ class Spec(Selection, frozen=True):
 
     @property
     def rounds_up(self) -> bool:
-        """How a percentage becomes a number of pods. Chaos Mesh 1 rounded down."""
+        """Whether a percentage of pods is rounded up. Chaos Mesh 1 rounded down."""
         return self.scheduler is None
 
     def amounts(self) -> dict[str, Amount]:
-        """The shares that a `correlation` or a `gap` changes, by the name of their field in a LinkClaim."""
+        """Returns the shares that a `correlation` or a `gap` changes, by their field name in a LinkClaim."""
         if self.action in ("partition", "bandwidth") or isinstance(self.delay, str):
             return {}
         reorder = self.delay.reorder
@@ -187,18 +193,20 @@ class Spec(Selection, frozen=True):
             "corrupt": ("corrupt.corrupt", self.corrupt.corrupt, self.corrupt.correlation, 0),
             "undelayed": ("delay.reorder.reorder", reorder.reorder, reorder.correlation, reorder.gap),
         }
-        found = {}
+        adjusted = {}
         for name, (field, text, correlation, gap) in settings.items():
             written = share(text)
             effective = effective_share(written, share(correlation), gap)
             if effective != written:
                 causes = [f"correlation: {correlation}"] if share(correlation) else []
                 causes += [f"gap: {gap}"] if gap > 1 else []
-                found[name] = Amount(field, " and ".join(causes), written, effective)
-        return found
+                adjusted[name] = Amount(field, " and ".join(causes), written, effective)
+        return adjusted
 
     def link_claim(self) -> LinkClaim:
-        """The shares are as written; see `amounts`."""
+        """Returns what a NetworkChaos claims to do to a link, with the shares as written; see
+        `adjusted_shares`.
+        """
         if self.action == "partition":
             return LinkClaim(loss=1)
         if self.action == "bandwidth":
@@ -253,7 +261,7 @@ class Experiment(_Part, frozen=True):
 
     @property
     def kills(self) -> bool:
-        """Whether it acts once, and not for a duration."""
+        """Whether the experiment kills pods or containers, and so acts once and not for a duration."""
         return self.spec.action in ("pod-kill", "container-kill")
 
     def chosen(self, selector_key: str) -> dict[str, tuple[str, ...]]:
@@ -268,9 +276,10 @@ class Experiment(_Part, frozen=True):
     def chosen_containers(self, namespace: str, pod: str) -> tuple[str, ...]:
         """Returns the containers of a pod that Chaos Mesh says it chose."""
         prefix, records = f"{namespace}/{pod}/", self.status.experiment.container_records or ()
-        return tuple(each.id.removeprefix(prefix) for each in records if each.id.startswith(prefix))
+        return tuple(record.id.removeprefix(prefix) for record in records if record.id.startswith(prefix))
 
     def why_inactive(self, now: datetime) -> str:
+        """Returns why the experiment should have no effect at this time, or an empty string if it should."""
         if self.metadata.annotations.get("experiment.chaos-mesh.org/pause") == "true":
             return "it is paused"
         began, duration = self.metadata.creation_timestamp, self.spec.duration
@@ -284,7 +293,10 @@ class _HttpChaos(_Part, frozen=True):
 
 
 def normalized(document: Document) -> Document:
-    """Leaves out nulls and empty strings, which Chaos Mesh reads as absent, and updates an old spelling."""
+    """Returns the manifest without nulls and empty strings, which Chaos Mesh reads as absent.
+
+    It also updates the old spelling `IoChaos`.
+    """
     tidied: Document = _tidied(document)
     return tidied | {"kind": "IOChaos"} if tidied.get("kind") == "IoChaos" else tidied
 
@@ -300,7 +312,7 @@ def _tidied(value: Any, name: str = "") -> Any:
 
 
 def parse(document: Document) -> Experiment:
-    """Raises CliError."""
+    """Parses and validates an experiment's manifest. Raises CliError."""
     try:
         experiment = _read(normalized(document))
     except msgspec.ValidationError as error:
@@ -329,8 +341,8 @@ def _read(document: Document) -> Experiment:
 
 def host_and_port(external_target: str) -> tuple[str, int]:
     """Splits an entry of `externalTargets`. The port is 0 if it has none."""
-    found = _WITH_PORT.fullmatch(external_target.strip())
-    return (found[1] or found[2], int(found[3])) if found else (external_target.strip(), 0)
+    match = _WITH_PORT.fullmatch(external_target.strip())
+    return (match[1] or match[2], int(match[3])) if match else (external_target.strip(), 0)
 
 
 def _check_units(experiment: Experiment) -> None:
@@ -357,11 +369,11 @@ def _check_units(experiment: Experiment) -> None:
     else:
         fields += [("delay.latency", delay.latency, seconds), ("delay.jitter", delay.jitter, seconds)]
         shares["delay.reorder"] = delay.reorder
-    for path, part in shares.items():
+    for path, settings in shares.items():
         name = path.rpartition(".")[2]
-        fields += [(f"{path}.{each}", getattr(part, each), share) for each in (name, "correlation")]
-    for path, text, read in fields:
+        fields += [(f"{path}.{field}", getattr(settings, field), share) for field in (name, "correlation")]
+    for path, text, parse_quantity in fields:
         try:
-            read(text)
+            parse_quantity(text)
         except CliError as error:
             raise CliError(f"invalid {experiment.kind}: {path}: {error}") from error

@@ -1,4 +1,4 @@
-"""What the kernel's netem, which Chaos Mesh uses, makes of a `correlation` and a `gap`. Pure.
+"""Computes how the kernel's netem, which Chaos Mesh uses, applies a `correlation` and a `gap`.
 
 See `get_crandom` and `netem_enqueue` in Linux's net/sched/sch_netem.c.
 """
@@ -12,15 +12,15 @@ _RARE: Final = 0.005
 
 
 class Amount(NamedTuple):
-    """A share of the packets that netem does not keep."""
+    """A share of packets for which netem's effective value differs from the written one."""
 
     field: str
     """The path of the written share in a spec."""
     cause: str
-    """The settings that change it, in words."""
+    """The settings that change the share, in words."""
     written: float
     effective: float | None
-    """None where a correlation of 100 % makes it all packets or none."""
+    """The share that netem really applies; None if a correlation of 100 % makes it all packets or none."""
 
     @property
     def measurable(self) -> bool:
@@ -39,7 +39,7 @@ class Amount(NamedTuple):
 
 @cache
 def effective_share(chance: float, correlation: float, gap: int = 0) -> float | None:
-    """The share of the packets that are hit; None if that is all or none.
+    """Returns the share of the packets that netem really hits; None if that is either all or none.
 
     netem mixes each random number with the one before, which draws them towards the middle: small chances
     shrink and large ones grow. After each hit, a `gap` of N spares the next N - 1 packets.
@@ -47,9 +47,9 @@ def effective_share(chance: float, correlation: float, gap: int = 0) -> float | 
     if correlation and 0 < chance < 1:
         if correlation == 1:
             return None
-        numbers, last, hits = random.Random(0), 0.5, 0
+        rng, last, hits = random.Random(0), 0.5, 0
         for _ in range(_DRAWS):
-            last = numbers.random() * (1 - correlation) + last * correlation
+            last = rng.random() * (1 - correlation) + last * correlation
             hits += last < chance
         chance = hits / _DRAWS
     return chance / (1 + chance * max(gap - 1, 0))

@@ -1,8 +1,9 @@
-"""From the command's arguments to its reports and exit code."""
+"""Implements `faultlab witness`: parses its arguments, measures, and prints the reports."""
 
 import asyncio
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
+from itertools import chain
 from pathlib import Path
 from typing import Final, NamedTuple, Self
 
@@ -58,7 +59,7 @@ class Request(NamedTuple):
     ) -> Self:
         """Reads the command's arguments. Raises CliError."""
         began = None if since is None else _moment(since)
-        several_files = len(what) > 1 and all(Path(each).suffix in SUFFIXES for each in what)
+        several_files = len(what) > 1 and all(Path(argument).suffix in SUFFIXES for argument in what)
         if len(what) == 2 and not several_files:
             if step or since:
                 raise CliError("--step and --since belong to a manifest, not to two pods")
@@ -77,33 +78,33 @@ class Request(NamedTuple):
 
 def _kind_and_name(argument: str) -> tuple[str, str]:
     """Reads an argument that names no file as KIND/NAME. Raises CliError."""
-    given, _, name = argument.partition("/")
-    kind = next((each for each in ACTIONS if each.lower() == given.lower()), None)
+    kind_text, _, name = argument.partition("/")
+    kind = next((known_kind for known_kind in ACTIONS if known_kind.lower() == kind_text.lower()), None)
     if kind is None or not name:
         raise CliError(f"there is no file {argument}: {_USAGE}")
     return kind, name
 
 
 def _moment(text: str) -> datetime:
-    """Reads a time, or a duration before now. Rounds down to seconds, as Kubernetes' timestamps are."""
+    """Parses a timestamp, or a duration before now. Rounds down to seconds, like Kubernetes' timestamps."""
     try:
-        moment = datetime.now(UTC) - timedelta(seconds=seconds(text))
+        since = datetime.now(UTC) - timedelta(seconds=seconds(text))
     except (CliError, OverflowError):
         try:
-            moment = datetime.fromisoformat(text).astimezone(UTC)
+            since = datetime.fromisoformat(text).astimezone(UTC)
         except (ValueError, OverflowError) as error:
             raise CliError(f"--since {text!r}: write for example 30s or 2030-01-31T12:00:00Z") from error
-    return moment.replace(microsecond=0)
+    return since.replace(microsecond=0)
 
 
 def _read_experiments(files: Sequence[str], step: str | None) -> list[Experiment]:
     """Returns the files' experiments, and prints what it leaves out, which the verdict does not cover."""
     experiments = []
-    for found in (each for file in files for each in read_sources(file)):
-        if isinstance(found, Skipped):
-            typer.echo(escape_controls(str(found)), err=True)
+    for source in chain.from_iterable(map(read_sources, files)):
+        if isinstance(source, Skipped):
+            typer.echo(escape_controls(str(source)), err=True)
             continue
-        document = normalized(found.document)
+        document = normalized(source.document)
         kind, name = document.get("kind"), document.get("metadata", {}).get("name")
         if step:
             if (document.get("apiVersion"), kind) == (API_VERSION, "Workflow"):
@@ -114,12 +115,13 @@ def _read_experiments(files: Sequence[str], step: str | None) -> list[Experiment
             advice = _ADVICE.get(str(kind), "")
             typer.echo(escape_controls(f"{kind} {name} cannot be measured{advice}"), err=True)
     if not experiments:
-        wanted = "Workflow, which --step needs" if step else f"manifest of the kinds {', '.join(ACTIONS)}"
-        raise CliError(f"{', '.join(files)}: no {wanted}")
+        expected = "Workflow, which --step needs" if step else f"manifest of the kinds {', '.join(ACTIONS)}"
+        raise CliError(f"{', '.join(files)}: no {expected}")
     return experiments
 
 
 def witness(cluster: Cluster, request: Request, namespace: str) -> list[Report]:
+    """Measures the requested link or experiments, and returns a report for each. Raises CliError."""
     if request.pods:
         source, target = (_running(cluster, namespace, name) for name in request.pods)
         if source == target:
@@ -129,13 +131,13 @@ def witness(cluster: Cluster, request: Request, namespace: str) -> list[Report]:
     reports = []
     for experiment in _experiments(cluster, request, namespace):
         typer.echo(escape_controls(f"Measuring {experiment.kind} {experiment.name} ..."), err=True)
-        measuring = Witness(cluster, experiment, namespace, request.port, request.lookups, request.since)
-        reports.append(asyncio.run(measuring.report()))
+        measurement = Witness(cluster, experiment, namespace, request.port, request.lookups, request.since)
+        reports.append(asyncio.run(measurement.report()))
     return reports
 
 
 def print_reports(reports: Sequence[Report], output: Output) -> int:
-    """Returns the exit code."""
+    """Prints the reports, and returns the exit code: 0 for confirmed, 1 for mismatch, 2 for inconclusive."""
     verdict = all_of(report.verdict for report in reports)
     if output is not Output.table:
         show({"verdict": verdict, "experiments": msgspec.to_builtins(reports)}, output)
@@ -155,18 +157,25 @@ def print_reports(reports: Sequence[Report], output: Output) -> int:
 
 
 def _experiments(cluster: Cluster, request: Request, namespace: str) -> list[Experiment]:
-    """Prefers the applied object to its file: it has the time of creation and the chosen pods."""
+    """Returns the experiments to measure.
+
+    An applied object is preferred to its file, because it has the time of creation and the chosen pods.
+    """
     if request.applied:
         kind, name = request.applied
-        found = cluster.experiment(kind, namespace, name)
-        if found is None:
+        applied = cluster.experiment(kind, namespace, name)
+        if applied is None:
             raise CliError(f"there is no {kind} {name} in namespace {namespace}")
-        return [parse(found)]
+        return [parse(applied)]
     experiments = []
-    for each in request.manifests:
-        name = each.metadata.name
-        found = cluster.experiment(each.kind, each.metadata.namespace or namespace, name) if name else None
-        experiments.append(each if found is None else parse(found))
+    for manifest in request.manifests:
+        name = manifest.metadata.name
+        applied = (
+            cluster.experiment(manifest.kind, manifest.metadata.namespace or namespace, name)
+            if name
+            else None
+        )
+        experiments.append(manifest if applied is None else parse(applied))
     return experiments
 
 
@@ -174,7 +183,7 @@ def _running(cluster: Cluster, default_namespace: str, argument: str) -> PodAt:
     namespace, _, name = argument.rpartition("/")
     namespace = default_namespace if namespace in ("", "pod", "pods") else namespace
     pod = cluster.pod(namespace, name) if name else None
-    at = None if pod is None else located_network(pod)
-    if at is None:
+    location = None if pod is None else located_network(pod)
+    if location is None:
         raise CliError(f"no pod {name} is running in namespace {namespace}")
-    return at
+    return location

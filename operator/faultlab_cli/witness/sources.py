@@ -1,6 +1,6 @@
-"""Finds manifests in files and folders that were written for other tools, and names all that it passes over.
+"""Finds manifests in files and folders that were written for other tools, and reports all that it skips.
 
-Such folders also hold charts, scripts and settings, so this is more lenient than `manifest_files`.
+Such folders also contain charts, scripts and settings, so this is more lenient than `manifest_files`.
 """
 
 import io
@@ -30,15 +30,19 @@ _GROUP: Final = "chaos-mesh.org/"
 
 
 class Found(NamedTuple):
+    """A manifest, and the name of the file that it came from."""
+
     source: str
     document: Document
 
 
 class Skipped(NamedTuple):
+    """A file or folder that was not read, with the reason."""
+
     source: str
     reason: str
     has_experiments: bool = False
-    """Whether the result is incomplete without it."""
+    """Whether the file mentions Chaos Mesh, so that the result is incomplete without it."""
 
     def __str__(self) -> str:
         return f"{self.source}: skipped: {self.reason}"
@@ -49,29 +53,29 @@ def read_sources(path: str) -> Iterator[Found | Skipped]:
     if path == "-":
         yield from _manifests(sys.stdin.buffer.read(parsing.MAX_BYTES + 1), "standard input")
     elif os.path.isdir(path):
-        for each in _walk(Path(path)):
-            if isinstance(each, Skipped):
-                yield each
+        for entry in _walk(Path(path)):
+            if isinstance(entry, Skipped):
+                yield entry
             else:
-                yield from _in_folder(each)
+                yield from _in_folder(entry)
     else:
         yield from _manifests(_content(Path(path)), path)
 
 
 def _walk(top: Path) -> Iterator[Path | Skipped]:
-    folders, seen = [top], 0
+    folders, entry_count = [top], 0
     while folders:
         folder = folders.pop(0)
         try:
             entries = sorted(folder.iterdir())
         except OSError as error:
             raise CliError(f"{folder}: {error.strerror}") from error
-        if (seen := seen + len(entries)) > MAX_FILES:
+        if (entry_count := entry_count + len(entries)) > MAX_FILES:
             raise CliError(f"{top} has more than {MAX_FILES:,} files: name the folders with the experiments")
         for entry in entries:
             if not os.path.isdir(entry):
-                wanted = entry.suffix.lower() in SUFFIXES and os.path.isfile(entry)
-                yield entry if wanted else Skipped(str(entry), "not a .yaml, .yml or .json file")
+                is_manifest_file = entry.suffix.lower() in SUFFIXES and os.path.isfile(entry)
+                yield entry if is_manifest_file else Skipped(str(entry), "not a .yaml, .yml or .json file")
             elif entry.name.startswith(".") or entry.is_symlink():
                 yield Skipped(str(entry), "a hidden or linked folder is read only if you name it")
             else:
@@ -87,11 +91,14 @@ def _content(file: Path) -> bytes:
 
 
 def _in_folder(file: Path) -> Iterator[Found | Skipped]:
-    """A file that nobody has named is an error only if it is meant for Chaos Mesh."""
+    """Reads a file that was found in a folder.
+
+    If it is invalid, that is an error only if it is for Chaos Mesh.
+    """
     content, source = _content(file), str(file)
     has_experiments = any(_GROUP.encode(encoding) in content for encoding in ("utf-8", "utf-16-le"))
     try:
-        found = list(_manifests(content, source))
+        manifests = list(_manifests(content, source))
     except CliError:
         if b"{{" in content:
             yield Skipped(source, f"it is a template: {RENDER}", has_experiments)
@@ -100,8 +107,8 @@ def _in_folder(file: Path) -> Iterator[Found | Skipped]:
         else:
             yield Skipped(source, "it is not a valid manifest")
         return
-    if found and (has_experiments or any("kind" in each.document for each in found)):
-        yield from found
+    if manifests and (has_experiments or any("kind" in manifest.document for manifest in manifests)):
+        yield from manifests
     else:
         yield Skipped(source, "it has no manifest")
 
@@ -117,11 +124,11 @@ def _manifests(content: bytes, source: str) -> Iterator[Found]:
     for document in documents:
         if is_compose(document):
             raise compose_error(source)
-        for item in _items(document, source):
-            if not isinstance(item, dict):
-                raise CliError(f"{source}: expected a manifest, found {type(item).__name__}")
-            check_fields(item, IDENTITY, source)
-            yield Found(source, item)
+        for manifest in _items(document, source):
+            if not isinstance(manifest, dict):
+                raise CliError(f"{source}: expected a manifest, found {type(manifest).__name__}")
+            check_fields(manifest, IDENTITY, source)
+            yield Found(source, manifest)
 
 
 def _items(document: Any, source: str) -> list[Any]:

@@ -1,4 +1,4 @@
-"""Chaos Mesh's Workflow, and the experiments that it and a Schedule have inside."""
+"""Reads Chaos Mesh's Workflow, and the experiments nested in a Workflow or a Schedule."""
 
 from typing import Final
 
@@ -39,7 +39,7 @@ class _Spec(msgspec.Struct, frozen=True):
 
 
 class Workflow:
-    """The steps of a manifest that `manifests.normalized` has returned. Methods raise CliError."""
+    """The steps of a Workflow manifest that `manifests.normalize` has returned. Methods raise CliError."""
 
     def __init__(self, document: Document) -> None:
         try:
@@ -61,19 +61,19 @@ class Workflow:
         return self._templates[name][0]
 
     def is_continuous(self, step: Template) -> bool:
-        """Whether it is a StatusCheck that goes on until its deadline."""
+        """Returns whether the step is a StatusCheck that continues until its deadline."""
         check = self._templates[step.name][1].get("statusCheck")
         return isinstance(check, dict) and check.get("mode") == "Continuous"
 
     def manifest_of(self, step: Template) -> Document:
-        """The experiment or Schedule that Chaos Mesh creates for a step."""
+        """Returns the experiment or Schedule that Chaos Mesh creates for a step."""
         namespace = self._document.get("metadata", {}).get("namespace")
         metadata = {"generateName": step.name} | ({"namespace": namespace} if namespace else {})
         spec = embedded(step.template_type, self._templates[step.name][1])
         return {"kind": step.template_type, "metadata": metadata, "spec": spec}
 
     def experiment(self, name: str) -> Experiment:
-        """What a step does; for a Schedule, in each round."""
+        """Returns the experiment of the step with this name; for a Schedule, that of each round."""
         step = self.step(name)
         if step.template_type not in (*ACTIONS, "Schedule"):
             raise CliError(f"step {name} is a {step.template_type}, which cannot be measured")
@@ -87,7 +87,7 @@ class Workflow:
 
 
 def field_of(kind: str) -> str:
-    """The field that has the spec of this kind, such as ioChaos for IOChaos."""
+    """Returns the name of the field with the spec of this kind, such as ioChaos for IOChaos."""
     return kind.lower().replace("chaos", "Chaos")
 
 

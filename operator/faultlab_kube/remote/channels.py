@@ -1,8 +1,8 @@
-"""Exec's and attach's streams as channels of a WebSocket: one byte for the channel, then the data.
+"""The streams of exec and attach as channels of a WebSocket: one byte for the channel, then the data.
 
 Subprotocols: `v5.channel.k8s.io` can also end a channel (byte 255, then its number), which is how a program
-learns that its input is over; `v4.channel.k8s.io` cannot. Both tell how a program ended as a Status on the
-error channel. Before them (`channel.k8s.io`, or none) that channel had plain text.
+learns that its input is over; `v4.channel.k8s.io` cannot. Both report how a program ended as a Status on the
+error channel. In the earlier ones (`channel.k8s.io`, or none) that channel has plain text.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Channel(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Chunk:
-    """Data that a client sent on a channel; `last`: nothing more will come on it."""
+    """Data that a client sent on a channel. `last` means that nothing more will come on that channel."""
 
     channel: int
     data: bytes
@@ -40,27 +40,30 @@ class Chunk:
 
 
 class Wire(Protocol):
-    """A client of exec or attach, whichever way its streams travel."""
+    """The server's connection to a client of exec or attach, over any transport."""
 
     async def receive(self) -> Chunk | None:
-        """Returns the client's next chunk; None once it is gone."""
+        """Returns the client's next chunk, or None once the client is gone."""
         ...
 
     async def send(self, channel: Channel, data: bytes) -> None:
-        """Output. Waits for a client that is slow. Raises ConnectionError where it is gone."""
+        """Sends output, and waits if the client is slow. Raises ConnectionError if the client is gone."""
         ...
 
     async def finish(self, status: dict[str, Any]) -> None:
-        """Tells how the program ended, and ends the connection."""
+        """Reports how the program ended, and closes the connection."""
         ...
 
     async def keep_alive(self) -> None:
-        """Something that needs no answer. Raises ConnectionError where nobody is there to get it."""
+        """Sends a message that needs no reply. Raises ConnectionError if the client is gone."""
         ...
 
 
 class ChannelWire:
-    """The server's side of the channels."""
+    """A `ClientConnection` over WebSocket channels.
+
+    Output on a channel that is not in `channels` is dropped.
+    """
 
     def __init__(self, socket: web.WebSocketResponse, wanted: Collection[Channel]) -> None:
         self._socket = socket
@@ -88,13 +91,13 @@ class ChannelWire:
         await self._socket.close()
 
     async def keep_alive(self) -> None:
-        # An answer that nobody asked for also tells kubectl, which gives up after 31 s without one, that the
-        # server is there while it waits for a program to take its input.
+        # An unsolicited pong also shows kubectl, which gives up after 31 s without one, that the server is
+        # alive while it waits for a program to take its input.
         await self._socket.pong()
 
 
 def parse_chunk(message: bytes, *, closes: bool) -> Chunk | None:
-    """Parses a channel message; None where it says nothing. `closes`: 255 ends a channel."""
+    """Parses a channel message, or returns None if it is empty. With `can_close`, byte 255 ends a channel."""
     if not message:
         return None
     if closes and message[0] == CLOSE:

@@ -1,8 +1,8 @@
-"""Programs and ports of pods for a command line of our own, over WebSocket channels.
+"""A client for exec, attach and port-forward, over WebSocket channels.
 
-`execute` runs a program in a container, `listen` leads a local port to a pod's. Both work in the embedded
-world and in clusters (there a program learns of the end of its input from Kubernetes 1.30 on). `console` puts
-`execute` on this process's terminal.
+`execute` runs a program in a container, and `listen` forwards a local port to a pod's. Both work in the
+embedded world and in clusters (where a program learns of the end of its input from Kubernetes 1.30 on).
+`console` connects `execute` to this process's terminal.
 """
 
 from __future__ import annotations
@@ -38,18 +38,19 @@ _HANDSHAKE = {
 Sizes = AsyncIterator[tuple[int, int]]
 """Columns and rows of a terminal, at first and whenever they change."""
 Output = Callable[[Channel, bytes], None]
-"""Gets what a program writes to STDOUT and STDERR. An OSError that it raises (a pipe that nobody reads any
-more) ends the program and is raised again."""
+"""Receives what a program writes to STDOUT and STDERR.
+
+If it raises an OSError, as for a closed pipe, the program is ended and the error is raised again.
+"""
 
 
 class RemoteError(Exception):
-    """The API server refuses, or the connection ended before the program did. The message is for people."""
+    """The API server refused, or the connection ended before the program did. The message is for the user."""
 
 
 @dataclass(frozen=True, slots=True)
 class ApiServer:
-    """Connection settings for an API server. `headers` is asked anew for each connection, since tokens
-    expire."""
+    """Connection settings for an API server. `headers` is called for each connection, since tokens expire."""
 
     url: str
     headers: Callable[[], Mapping[str, str]]
@@ -64,7 +65,7 @@ class ApiServer:
     async def socket(
         self, path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str]
     ) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
-        """A WebSocket to a path. Raises RemoteError with the server's reason."""
+        """Opens a WebSocket to a path. Raises RemoteError with the server's reason."""
         url = f"{self.url.rstrip('/')}{path}?{urlencode(query)}"
         options: dict[str, Any] = {"ssl": self.tls} if self.tls is not None else {}
         timeout = aiohttp.ClientTimeout(total=OPEN_WITHIN_S)
@@ -78,8 +79,8 @@ class ApiServer:
             except aiohttp.WSServerHandshakeError as error:
                 raise RemoteError(await self._refusal(http, url, error, options)) from error
             except (aiohttp.ClientError, OSError, TimeoutError) as error:
-                why = str(error) or "no answer in time"
-                raise RemoteError(f"the API server at {self.url} cannot be reached: {why}") from error
+                reason = str(error) or "no answer in time"
+                raise RemoteError(f"the API server at {self.url} cannot be reached: {reason}") from error
             async with socket:
                 yield socket
 
@@ -109,13 +110,15 @@ class ApiServer:
     async def _refusal(
         self, http: aiohttp.ClientSession, url: str, error: aiohttp.WSServerHandshakeError, options: Any
     ) -> str:
-        """Finds the reason for a refusal: a refused handshake comes without its body, so it is asked again as
-        a plain request."""
-        again = {**self.headers(), **_HANDSHAKE, "Sec-WebSocket-Protocol": f"{V5}, {V4}"}
+        """Returns the reason for a refused handshake.
+
+        The handshake's error has no body, so the request is repeated as a plain one.
+        """
+        headers = {**self.headers(), **_HANDSHAKE, "Sec-WebSocket-Protocol": f"{V5}, {V4}"}
         with contextlib.suppress(aiohttp.ClientError, OSError, TimeoutError, ValueError, AttributeError):
-            async with http.get(url, headers=again, proxy=self.proxy, **options) as answer:
-                if answer.status == error.status:
-                    return str((await answer.json()).get("message"))
+            async with http.get(url, headers=headers, proxy=self.proxy, **options) as response:
+                if response.status == error.status:
+                    return str((await response.json()).get("message"))
         return f"the API server at {self.url} refused with {error.status} {error.message}"
 
 
@@ -140,9 +143,9 @@ async def execute(
     stdin: AsyncIterator[bytes] | None = None,
     terminal: Sizes | None = None,
 ) -> int:
-    """Runs `command` in the pod and returns its exit code.
+    """Runs `command` in the pod and returns its exit code. Raises RemoteError.
 
-    With `terminal` it runs in one, which has only STDOUT. Raises RemoteError.
+    With `terminal`, the program gets a terminal of those sizes, and all its output arrives on STDOUT.
     """
     query = [("command", word) for word in command]
     return await _converse(server, pod, "exec", query, output, stdin, terminal)
@@ -156,7 +159,7 @@ async def attach(
     stdin: AsyncIterator[bytes] | None = None,
     terminal: Sizes | None = None,
 ) -> None:
-    """Stays with a container's own program until it ends. Raises RemoteError."""
+    """Attaches to a container's main program until it ends. Raises RemoteError."""
     await _converse(server, pod, "attach", [], output, stdin, terminal)
 
 
@@ -174,9 +177,9 @@ async def _converse(
     query += [("stdin", "true")] if stdin is not None else []
     async with server.socket(pod.path(subresource), query, (V5, V4)) as socket:
         status_bytes = bytearray()
-        unheard: list[OSError] = []
+        output_errors: list[OSError] = []
 
-        async def listen() -> None:
+        async def receive() -> None:
             async for message in socket:
                 if message.type is aiohttp.WSMsgType.BINARY and message.data:
                     channel, data = message.data[0], message.data[1:]
@@ -186,12 +189,12 @@ async def _converse(
                         try:
                             output(Channel(channel), data)
                         except OSError as error:
-                            unheard.append(error)
+                            output_errors.append(error)
                             return
 
-        await race(listen(), _pass_on(socket, stdin), _resize(socket, terminal))
-    if unheard:
-        raise unheard[0]
+        await race(receive(), _pass_on(socket, stdin), _resize(socket, terminal))
+    if output_errors:
+        raise output_errors[0]
     return _exit_code(bytes(status_bytes))
 
 
@@ -202,7 +205,7 @@ async def _pass_on(socket: aiohttp.ClientWebSocketResponse, stdin: AsyncIterator
                 await socket.send_bytes(bytes((Channel.STDIN,)) + data)
             if socket.protocol == V5:
                 await socket.send_bytes(bytes((CLOSE, Channel.STDIN)))
-    await asyncio.Event().wait()  # the program decides when it is over
+    await asyncio.Event().wait()  # Never returns: the session ends when the program does.
 
 
 async def _resize(socket: aiohttp.ClientWebSocketResponse, sizes: Sizes | None) -> None:
@@ -242,15 +245,18 @@ async def listen(
     local_port: int = 0,
     failed: Callable[[str], None] = lambda _: None,
 ) -> AsyncIterator[int]:
-    """A local port that leads to a pod's, as long as the context lasts. Yields its number (`local_port`, or a
-    free one). `failed` receives the reason when a connection fails."""
+    """Forwards a local port to a pod's port for as long as the context lasts.
 
-    lives: set[asyncio.Task[Any]] = set()
+    Yields the local port's number, which is `local_port` or else a free one. `on_failure` receives the reason
+    when a connection fails.
+    """
+
+    connections: set[asyncio.Task[Any]] = set()
 
     async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        life = asyncio.current_task()
-        assert life is not None
-        lives.add(life)
+        task = asyncio.current_task()
+        assert task is not None
+        connections.add(task)
         try:
             async with server.socket(pod.path("portforward"), [("ports", str(port))], (V4,)) as socket:
                 await _lead(socket, reader, writer, failed)
@@ -262,7 +268,7 @@ async def listen(
             pass  # the listener ends; Python 3.11 would log a cancelled connection as an error
         finally:
             writer.close()
-            lives.discard(life)
+            connections.discard(task)
 
     listener = await asyncio.start_server(accept, host, local_port)
     async with listener:
@@ -270,9 +276,9 @@ async def listen(
             yield listener.sockets[0].getsockname()[1]
         finally:
             listener.close()
-            for life in lives:
-                life.cancel()
-            await asyncio.gather(*lives, return_exceptions=True)
+            for task in connections:
+                task.cancel()
+            await asyncio.gather(*connections, return_exceptions=True)
 
 
 async def _lead(
@@ -283,7 +289,7 @@ async def _lead(
 ) -> None:
     activity = asyncio.Event()
 
-    async def there() -> None:
+    async def to_pod() -> None:
         while data := await reader.read(_CHUNK):
             await socket.send_bytes(b"\x00" + data)
         while True:
@@ -294,14 +300,14 @@ async def _lead(
             except TimeoutError:
                 return
 
-    async def back() -> None:
-        begun: set[int] = set()
+    async def from_pod() -> None:
+        started_channels: set[int] = set()
         async for message in socket:
             if message.type is not aiohttp.WSMsgType.BINARY or not message.data:
                 continue
             channel, data = message.data[0], message.data[1:]
-            if channel not in begun:
-                begun.add(channel)
+            if channel not in started_channels:
+                started_channels.add(channel)
                 data = data[2:]  # the port's number comes first
             if channel == 0 and data:
                 activity.set()
@@ -311,4 +317,4 @@ async def _lead(
                 failed(data.decode(errors="replace"))
                 return
 
-    await race(there(), back())
+    await race(to_pod(), from_pod())

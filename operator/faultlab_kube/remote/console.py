@@ -25,10 +25,10 @@ async def interact(
     stdin: bool = True,
     terminal: bool | None = None,
 ) -> int:
-    """Runs `command` with this process's input and output, and returns its exit code.
+    """Runs `command` in the pod with this process's input and output, and returns its exit code.
 
-    In a terminal where both ends are one, or as `terminal` says: then every key goes to the program, Ctrl-C
-    too. Raises RemoteError.
+    The program gets a terminal if `terminal` says so, by default if both input and output are terminals.
+    Every key then goes to the program, even Ctrl-C. Raises RemoteError.
     """
     if terminal is None:
         terminal = stdin and sys.stdin.isatty() and sys.stdout.isatty()
@@ -51,28 +51,31 @@ async def interact(
 
 @contextlib.contextmanager
 def _raw(stream: IO[str]) -> Iterator[None]:
-    """Keys as they are pressed, without echo."""
+    """Puts the terminal into raw mode, which passes keys on as they are pressed, without echo."""
     import termios  # Not available on Windows.
     import tty
 
-    before = termios.tcgetattr(stream)
+    saved_attributes = termios.tcgetattr(stream)
     try:
         tty.setraw(stream)
         yield
     finally:
-        termios.tcsetattr(stream, termios.TCSADRAIN, before)
+        termios.tcsetattr(stream, termios.TCSADRAIN, saved_attributes)
 
 
 async def _typed(fd: int) -> AsyncIterator[bytes]:
-    """This process's input until its end. A thread reads it, since files and terminals cannot all be polled;
-    it does not hold up the end of the process."""
+    """Yields this process's input until its end.
+
+    A thread reads it, since not all files and terminals can be polled. The thread does not delay the end of
+    the process.
+    """
     loop = asyncio.get_running_loop()
     while True:
         data: asyncio.Future[bytes] = loop.create_future()
         _read_in_thread(loop, fd, data)
-        if not (piece := await data):
+        if not (chunk := await data):
             return
-        yield piece
+        yield chunk
 
 
 def _read_in_thread(loop: asyncio.AbstractEventLoop, fd: int, data: asyncio.Future[bytes]) -> None:

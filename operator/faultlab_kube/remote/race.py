@@ -11,12 +11,12 @@ log = logging.getLogger(__name__)
 
 
 async def race(*works: Coroutine[Any, Any, None]) -> set[int]:
-    """Runs all until one of them ends or fails; the others are cancelled and waited for.
+    """Runs all coroutines until one ends or fails, then cancels the others and waits for them.
 
-    Returns the positions of those that came to their end by then, without an error. An error other than that
-    the other side is gone is a fault of ours, and logged.
+    Returns the indexes of those that ended without an error. Any error other than a lost connection is a bug
+    of ours, and is logged.
     """
-    tasks = [asyncio.create_task(work) for work in works]
+    tasks = [asyncio.create_task(coroutine) for coroutine in works]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         for task in done:
@@ -30,7 +30,7 @@ async def race(*works: Coroutine[Any, Any, None]) -> set[int]:
 
 
 def _is_gone(error: BaseException) -> bool:
-    """Whether it only says, perhaps several times, that a connection is lost."""
+    """Returns whether the error, or every error of a group, is a ConnectionError."""
     if isinstance(error, BaseExceptionGroup):
         return all(map(_is_gone, error.exceptions))
     return isinstance(error, ConnectionError)

@@ -1,6 +1,7 @@
-"""Finds where the code's paths lead that climb with `..` or are absolute, so that the load can tell a miss.
+"""Resolves the paths in a load's code that are absolute or climb with `..` ("far" paths).
 
-The pod cannot know whether such a path finds anything on the user's machine, so it is looked up here.
+The load's pod cannot know whether such a path exists on the user's machine. It is looked up here, so that the
+load can report a file that was not sent.
 """
 
 import os
@@ -15,25 +16,31 @@ from faultlab_cli.runs.load_files.mentions import UNKNOWN
 
 MOST_ABSOLUTE: Final = 50
 _SYSTEM_FOLDERS: Final = ("/dev", "/etc", "/proc", "/run", "/sys", "/usr/bin", "/usr/lib", "/var/run")
-"""Code that looks there asks about the machine on which it runs, and the pod answers for itself."""
+"""Code that reads these folders inspects the machine on which it runs, so the pod's own are the right ones.
+"""
 
 
 @dataclass
 class FarPaths:
-    """All paths are absolute."""
+    """Where the code's climbing and absolute paths lead. All paths are absolute."""
 
     named: set[Path] = field(default_factory=set)
     """The folders that a climbing path or pattern names, except those above the code."""
     reached: set[Path] = field(default_factory=set)
-    """The last folder on the way of each other climbing path."""
+    """The last existing folder along each other climbing path."""
     ways: set[Path] = field(default_factory=set)
     """The climbing paths themselves, each up to its last folder and with its `..`."""
     absolute: dict[str, Path] = field(default_factory=dict)
-    """The absolute paths and patterns that find something here, by the code's text, which may have `~`."""
+    """The absolute paths and patterns that match something here, by their text in the code, which may have
+    `~`.
+    """
 
 
 def far_paths(texts: Iterable[str], starts: Sequence[Path]) -> FarPaths:
-    """`starts` are the folders where relative paths may start. The first is that of the Locust file."""
+    """Resolves the texts that are climbing or absolute paths.
+
+    `starts` are the folders where relative paths may start. The first is that of the Locust file.
+    """
     far = FarPaths()
     for text in texts:
         if text.startswith(UNKNOWN) or not text.replace(UNKNOWN, "").isprintable():
@@ -51,14 +58,17 @@ def far_paths(texts: Iterable[str], starts: Sequence[Path]) -> FarPaths:
 
 def _note_climb(far: FarPaths, way: Path, code_folder: Path) -> None:
     path = normal(way)
-    folder = next(each for each in (path, *path.parents) if os.path.isdir(each))
+    folder = next(ancestor for ancestor in (path, *path.parents) if os.path.isdir(ancestor))
     if _is_of_the_system(folder):
         return
-    far.ways.add(next(each for each in (way, *way.parents) if normal(each) == folder))
+    far.ways.add(next(prefix for prefix in (way, *way.parents) if normal(prefix) == folder))
     if os.path.isfile(path) or is_general(folder):
         return
     is_named = folder == path or is_pattern(path.relative_to(folder).parts[0])
-    (far.named if is_named and not code_folder.is_relative_to(folder) else far.reached).add(folder)
+    if is_named and not code_folder.is_relative_to(folder):
+        far.named.add(folder)
+    else:
+        far.reached.add(folder)
 
 
 def _is_of_the_system(path: Path) -> bool:
@@ -70,7 +80,7 @@ def _finds_something(path: Path) -> bool:
         return not is_general(path)
     folder = start_of(path)
     if not is_pattern(str(path)) or (is_general(folder) and not path.suffix):
-        return False  # Such as the `/*` of a URL that is put together.
+        return False  # Such as the `/*` of a computed URL.
     try:
         return bool(matches(folder, path.relative_to(folder).parts))
     except TooMany:

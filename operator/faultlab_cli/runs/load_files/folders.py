@@ -1,4 +1,4 @@
-"""Looks at the disk, within bounds: the Locust file may lie in a home folder or in a huge project."""
+"""Searches the disk within bounds, because the Locust file may lie in a home folder or a huge project."""
 
 import itertools
 import os
@@ -10,32 +10,34 @@ from typing import Final
 from faultlab_cli.runs.load_files.withheld import why_not_by_name
 
 MOST_ENTRIES: Final = 20_000
-"""Of the folders that one pattern looks into."""
+"""How many directory entries may be examined to match one pattern."""
 _PROJECT_MARKS: Final = (".git", "pyproject.toml", "setup.py")
 
 
 class TooMany(Exception):
-    """A pattern would have to look at more than MOST_ENTRIES."""
+    """Matching a pattern would examine more than MAX_ENTRIES directory entries."""
 
 
 def is_general(folder: Path) -> bool:
-    """Whether it is the home folder or above it, where things have nothing to do with each other."""
+    """Returns whether the folder is the home folder or above it, and so has unrelated contents."""
     return Path(os.path.realpath(os.path.expanduser("~"))).is_relative_to(folder)
 
 
 def project_of(folder: Path) -> Path | None:
-    """The root of the outermost project around this folder, up to its repository's."""
-    found = None
-    for each in itertools.takewhile(lambda each: not is_general(each), (folder, *folder.parents)):
-        if any(os.path.exists(each / mark) for mark in _PROJECT_MARKS):
-            found = each
-        if os.path.exists(each / ".git"):
+    """Returns the root of the outermost project around the folder, up to its repository's root; or None."""
+    root = None
+    for ancestor in (folder, *folder.parents):
+        if is_general(ancestor):
             break
-    return found
+        if any(os.path.exists(ancestor / mark) for mark in _PROJECT_MARKS):
+            root = ancestor
+        if os.path.exists(ancestor / ".git"):
+            break
+    return root
 
 
 def normal(path: str | Path) -> Path:
-    """Without `..`, and with its links as they are."""
+    """Resolves `..` in an absolute path, without following symbolic links."""
     return Path("/" + os.path.normpath(path).lstrip("/"))
 
 
@@ -44,35 +46,38 @@ def is_pattern(text: str) -> bool:
 
 
 def start_of(pattern: Path) -> Path:
-    """The deepest folder of the pattern that has no wildcard. A real folder may have a `[` in its name."""
-    folders = (each for each in pattern.parents if not is_pattern(str(each)) or os.path.isdir(each))
+    """Returns the deepest folder of the pattern that has no wildcard.
+
+    A real folder's name may contain `[`.
+    """
+    folders = (parent for parent in pattern.parents if not is_pattern(str(parent)) or os.path.isdir(parent))
     return next(folders, pattern)
 
 
 def matches(folder: Path, pattern: Sequence[str]) -> list[Path]:
-    """The files that match, by the pattern's parts. `**` enters no link, and no folder that is withheld.
+    """Returns the files below the folder that match the pattern, which is given as path components.
 
-    Raises TooMany.
+    `**` enters neither symbolic links nor withheld folders. Raises TooManyEntries.
     """
-    found, waiting = [], [(folder, tuple(pattern))]
-    seen = itertools.count()
-    while waiting:
-        folder, (part, *rest) = waiting.pop()
-        if part == "**":
-            waiting.append((folder, tuple(rest or ["*"])))
-        for path in _entries(folder) if is_pattern(part) else [folder / part]:
-            if next(seen) > MOST_ENTRIES:
+    files, pending = [], [(folder, tuple(pattern))]
+    entry_counter = itertools.count()
+    while pending:
+        folder, (component, *rest) = pending.pop()
+        if component == "**":
+            pending.append((folder, tuple(rest or ["*"])))
+        for path in _entries(folder) if is_pattern(component) else [folder / component]:
+            if next(entry_counter) > MOST_ENTRIES:
                 raise TooMany
-            if part == "**":
+            if component == "**":
                 if os.path.isdir(path) and not os.path.islink(path) and not why_not_by_name(path, folder):
-                    waiting.append((path, (part, *rest)))
-            elif not fnmatchcase(path.name, part):
+                    pending.append((path, (component, *rest)))
+            elif not fnmatchcase(path.name, component):
                 continue
             elif rest:
-                waiting.append((path, tuple(rest)))
+                pending.append((path, tuple(rest)))
             elif os.path.isfile(path):
-                found.append(path)
-    return sorted(found)
+                files.append(path)
+    return sorted(files)
 
 
 def _entries(folder: Path) -> Iterator[Path]:
@@ -80,4 +85,4 @@ def _entries(folder: Path) -> Iterator[Path]:
         with os.scandir(folder) as entries:
             yield from (Path(entry.path) for entry in entries)
     except OSError:
-        return  # No folder, or not the user's: nothing matches there.
+        return  # Not a folder, or not readable: nothing matches there.

@@ -1,4 +1,4 @@
-"""Lists the names of the files around a Locust file that are not sent, so that the load can tell a miss."""
+"""Lists the files around a Locust file that are not sent, so that the load can explain a missing file."""
 
 import itertools
 import os
@@ -14,29 +14,35 @@ from faultlab_cli.runs.load_files.search import Found
 from faultlab_cli.runs.load_files.withheld import OF_NO_LOAD, why_not_by_name
 
 MOST_IN_A_FOLDER: Final = 1000
-"""So that one huge folder leaves room for the others."""
+"""A limit, so that one huge folder leaves room for the others."""
 
 
 def left_behind(parcel: Parcel, found: Found, file: Path, cwd: Path, root: Path) -> str:
-    """Returns the text of `locustfile.leftBehind`; empty if nothing was left. `root` is that of the files."""
+    """Returns the text of `locustfile.leftBehind`, or an empty string if nothing was left behind.
+
+    `root` is the folder to which the paths of the sent files are relative.
+    """
     entries = [*parcel.withheld.items(), *_around(parcel, found, file, cwd).items()]
     entries = [(path, reason) for path, reason in entries if str(path).isprintable()][:MOST_NAMES]
-    # A path that climbs and then descends can be followed only if the folders on its way have names.
-    ways = [way for way in found.far.ways if not file.is_relative_to(normal(way))]
-    passed = [normal(each) for way in ways for each in way.parents if each.name == ".."]
-    base = Path(os.path.commonpath([root, cwd, *passed, *(path.parent for path, _ in entries)]))
+    # A path that climbs and then descends can be followed only if the folders along it have names.
+    climbing_paths = [path for path in found.far.ways if not file.is_relative_to(normal(path))]
+    passed_folders: list[Path] = []
+    for climbing_path in climbing_paths:
+        passed_folders += [normal(prefix) for prefix in climbing_path.parents if prefix.name == ".."]
+    base = Path(os.path.commonpath([root, cwd, *passed_folders, *(path.parent for path, _ in entries)]))
     absolute = {
         text: os.fsencode(os.path.relpath(path, base)).decode(errors="replace")
         for text, path in found.far.absolute.items()
         if not parcel.is_excluded(path)
     }
+    # Halve the list until it fits the size limit.
     while entries or absolute:
         files: dict[str, Reason] = {}
         folders: dict[str, Reason] = {}
         for path, reason in entries:
             (folders if os.path.isdir(path) else files)[str(path.relative_to(base))] = reason
         root_name, cwd_name = (
-            os.fsencode(each.relative_to(base)).decode(errors="replace") for each in (root, cwd)
+            os.fsencode(folder.relative_to(base)).decode(errors="replace") for folder in (root, cwd)
         )
         text = LeftBehind(root_name, cwd_name, files, folders, absolute).packed()
         if len(text) <= MOST_PACKED_BYTES:
@@ -48,23 +54,23 @@ def left_behind(parcel: Parcel, found: Found, file: Path, cwd: Path, root: Path)
 
 
 def _around(parcel: Parcel, found: Found, file: Path, cwd: Path) -> dict[Path, Reason]:
-    """Returns the other files, nearest first, and the folders whose files are not all among them.
+    """Returns the files that are not sent, nearest first, and the folders whose files are not all listed.
 
-    Of a further folder that the code's paths only reach, just the entries are listed.
+    A folder that the code's paths only pass through is listed without its subfolders.
     """
     whole = _folders_to_list_whole(parcel, found, file, cwd)
     flat = [
-        each
-        for each in sorted(found.far.reached)
-        if not any(map(each.is_relative_to, whole)) and _is_listed(parcel, each, file)
+        folder
+        for folder in sorted(found.far.reached)
+        if not any(map(folder.is_relative_to, whole)) and _is_listed(parcel, folder, file)
     ]
     listing = _Listing(parcel, file, whole, flat)
     listing.run()
-    left = dict(itertools.islice(listing.folders.items(), MOST_IN_A_FOLDER)) | listing.files
-    for path, reason in left.items():
+    unsent = dict(itertools.islice(listing.folders.items(), MOST_IN_A_FOLDER)) | listing.files
+    for path, reason in unsent.items():
         if reason is Reason.UNNAMED and not path.is_relative_to(found.project):
-            left[path] = Reason.OUTSIDE
-    return left
+            unsent[path] = Reason.OUTSIDE
+    return unsent
 
 
 def _folders_to_list_whole(parcel: Parcel, found: Found, file: Path, cwd: Path) -> list[Path]:
@@ -77,8 +83,8 @@ def _folders_to_list_whole(parcel: Parcel, found: Found, file: Path, cwd: Path) 
         folders.append(cwd)
     if project := project_of(file.parent):
         folders.append(project)
-    folders += sorted(each for each in found.far.named if _is_listed(parcel, each, file))
-    return [each for each in folders if not is_general(each)]
+    folders += sorted(folder for folder in found.far.named if _is_listed(parcel, folder, file))
+    return [folder for folder in folders if not is_general(folder)]
 
 
 class _Listing:
@@ -89,12 +95,14 @@ class _Listing:
         self._flat = flat
         self._waiting = deque(dict.fromkeys([*whole, *flat]))
         self._seen = set(self._waiting)
-        self._ancestors = {folder for each in (file, *self._waiting) for folder in each.parents}
+        self._ancestors: set[Path] = set()
         """The folders above the Locust file or above a listed folder."""
+        for path in (file, *self._waiting):
+            self._ancestors.update(path.parents)
         self.files: dict[Path, Reason] = {}
-        """Those that are not sent."""
+        """The files that are not sent, with the reason."""
         self.folders: dict[Path, Reason] = {}
-        """Those whose files are not all in `files`."""
+        """The folders whose files are not all in `files`, with the reason."""
 
     def run(self) -> None:
         while self._waiting:
@@ -115,12 +123,12 @@ class _Listing:
                 self._add_subfolder(path, folder)
 
     def _is_accounted_for(self, path: Path) -> bool:
-        parcel = self._parcel
+        bundle = self._parcel
         return (
             path in self._seen
-            or path in parcel.contents
-            or path in parcel.withheld
-            or parcel.is_excluded(path)
+            or path in bundle.contents
+            or path in bundle.withheld
+            or bundle.is_excluded(path)
         )
 
     def _add_subfolder(self, path: Path, parent: Path) -> None:

@@ -1,6 +1,6 @@
-"""Reads from a module's source what it imports, and the strings that may name files. Pure.
+"""Extracts from a module's source what it imports, and the strings that may name files. Does no I/O.
 
-Every string may be a name, whatever function gets it. Strings that the code puts together count as one:
+Every string may be a file name, whatever function gets it. Strings that the code concatenates count as one:
 `Path(__file__).parent / "data" / f"{name}.csv"` becomes `/load/shop.py/../data/UNKNOWN.csv`.
 """
 
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final, TypeGuard
 
 UNKNOWN: Final = "\0"
-"""A part of a path that only running the code would tell."""
+"""A placeholder for a piece of a path that is only known when the code runs."""
 LONGEST: Final = 1024
 _JOIN: Final = frozenset({"join", "Path", "PurePath", "PosixPath", "joinpath", "glob"})
 _SAME: Final = frozenset(
@@ -27,26 +27,29 @@ _FIXTURES: Final = frozenset({"self", "session", "fastsession"})
 
 @dataclass
 class Mentions:
-    """What one module names."""
+    """The modules, strings and variables that one module refers to."""
 
     imports: list[str] = field(default_factory=list)
     """Dotted names, with leading dots if relative. `from a import b` names both `a` and `a.b`."""
     texts: list[str] = field(default_factory=list)
-    """Its strings, without the URLs of its requests, its keys and tags, and the paths that it only writes."""
+    """The module's strings, except request URLs, keys, tags, and paths that it only writes to."""
     definitions: dict[str, str] = field(default_factory=dict)
-    """Of these, the ones that are only assigned to a variable, each with its name."""
+    """The strings in `texts` that are only assigned to a variable, each with that variable's name."""
     joined: set[str] = field(default_factory=set)
-    """The variables that it uses as a part of a longer text."""
+    """The variables that the module uses within a longer text."""
     passed_on: set[str] = field(default_factory=set)
-    """The variables that it uses in any other way."""
+    """The variables that the module uses in any other way."""
     identifiers: set[str] = field(default_factory=set)
-    """The names of the variables, functions and attributes that it uses; also in pairs, as in `sys.path`."""
+    """The variables, functions and attributes that the module uses; also in pairs, as in `sys.path`."""
     variables: list[str] = field(default_factory=list)
-    """The environment variables that it reads."""
+    """The environment variables that the module reads."""
 
 
 def mentions_in(tree: ast.Module, file: str, env: Mapping[str, str]) -> Mentions:
-    """`file` is the module's absolute path, and `env` the variables that it will get."""
+    """Extracts a module's mentions.
+
+    `file` is its absolute path, and `env` the environment that it will get.
+    """
     return _Reader(tree, file, env).read()
 
 
@@ -57,7 +60,7 @@ class _Reader:
         self._values = {"__file__": file, "sep": "/"}
         self._assigned: dict[str, ast.expr] = {}
         self._parts: set[ast.AST] = set()
-        """The expressions that are part of a longer text, or are no names for another reason."""
+        """The expressions that are a fragment of a longer text, or are not file names for another reason."""
         self._outputs: set[str] = set()
         self._inputs: set[str] = set()
         self._functions: list[ast.FunctionDef] = []
@@ -75,23 +78,26 @@ class _Reader:
         self._found.variables = [self._part(name) for name in map(_variable, ast.walk(tree)) if name]
 
     def read(self) -> Mentions:
-        found = self._found
-        waiting: list[ast.AST] = [self._tree]
-        while waiting:
-            waiting.extend(self._visit(waiting.pop()))
+        mentions = self._found
+        pending: list[ast.AST] = [self._tree]
+        while pending:
+            pending.extend(self._visit(pending.pop()))
         # What an earlier run wrote is not needed, and may be large or private.
         only_written = self._outputs - self._inputs
-        counts = Counter(found.texts)
+        counts = Counter(mentions.texts)
         values = {self._text(value): name for name, value in self._assigned.items()}
-        found.definitions = {text: name for text, name in values.items() if counts[text] == 1}
-        found.texts = [text for text in counts if text.strip(UNKNOWN) and text not in only_written]
-        found.identifiers.update(found.imports)
-        # A project's conftest.py often imports the whole application, so it goes along only for a fixture.
+        mentions.definitions = {text: name for text, name in values.items() if counts[text] == 1}
+        mentions.texts = [text for text in counts if text.strip(UNKNOWN) and text not in only_written]
+        mentions.identifiers.update(mentions.imports)
+        # A project's conftest.py often imports the whole application, so it is only sent if a test needs a
+        # fixture.
         fixtures = _FIXTURES | {function.name for function in self._functions}
         tests = [function for function in self._functions if function.name.startswith("test")]
-        if any(argument.arg not in fixtures for test in tests for argument in test.args.args):
-            found.imports.append("conftest")
-        return found
+        for test in tests:
+            if any(argument.arg not in fixtures for argument in test.args.args):
+                mentions.imports.append("conftest")
+                break
+        return mentions
 
     def _visit(self, node: ast.AST) -> Iterable[ast.AST]:
         """Notes what the node names, and returns the nodes within it that may name more."""
@@ -105,9 +111,12 @@ class _Reader:
         elif isinstance(node, ast.Call):
             self._note_access(node)
             if _name(node.func) in _REQUESTS and _name(_owner(node)).endswith(("client", "session")):
-                return [*node.args[1:], *(each.value for each in node.keywords if each.arg != "name")]
+                # The first argument and `name` are URLs.
+                keyword_values = [keyword.value for keyword in node.keywords if keyword.arg != "name"]
+                return [*node.args[1:], *keyword_values]
         elif isinstance(node, ast.Name | ast.Attribute) and isinstance(node.ctx, ast.Load):
-            (self._found.joined if node in self._parts else self._found.passed_on).add(_name(node))
+            usage = self._found.joined if node in self._parts else self._found.passed_on
+            usage.add(_name(node))
         if isinstance(node, ast.expr) and not isinstance(node, ast.Name) and node not in self._parts:
             self._found.texts.append(self._text(node))
         return ast.iter_child_nodes(node)
@@ -124,11 +133,17 @@ class _Reader:
         return text if len(text) <= LONGEST else UNKNOWN
 
     def _part(self, node: ast.expr) -> str:
-        """Returns the text of a part of a longer text. The `data` of `data/a.csv` names no whole folder."""
+        """Returns the text of a fragment of a longer text, and marks it as such.
+
+        The `data` of `data/a.csv` does not name the whole folder.
+        """
         self._parts.add(node)
         return self._text(node)
 
     def _evaluate(self, node: ast.expr) -> str:
+        """Returns the string that an expression gives, with UNKNOWN for what only running the code would
+        show.
+        """
         match node:
             case ast.Constant(value=str() as text):
                 return text
@@ -137,7 +152,8 @@ class _Reader:
             case ast.FormattedValue(value=value) | ast.BoolOp(values=[*_, value]):
                 return self._part(value)
             case ast.BinOp(left=left, op=ast.Add(), right=right):
-                if any(_name(each.func) == "glob" for each in (left, right) if isinstance(each, ast.Call)):
+                calls = [operand for operand in (left, right) if isinstance(operand, ast.Call)]
+                if any(_name(call.func) == "glob" for call in calls):
                     return UNKNOWN  # Two lists.
                 return self._part(left) + self._part(right)
             case ast.BinOp(left=left, op=ast.Div(), right=right):
@@ -156,7 +172,7 @@ class _Reader:
 
     def _value_of(self, name: str) -> str:
         if name not in self._values and name in self._assigned:
-            self._values[name] = UNKNOWN  # It may be defined by itself.
+            self._values[name] = UNKNOWN  # Ends the recursion if it is defined in terms of itself.
             self._values[name] = self._text(self._assigned[name])
         return self._values.get(name, UNKNOWN)
 
@@ -166,7 +182,7 @@ class _Reader:
             variable, default, *_ = [*map(self._part, call.args), UNKNOWN, UNKNOWN]
             return self._env.get(variable, default)
         if owner is not None and _name(owner) in ("os", "path", "pathlib", "glob"):
-            owner = None  # A function of a module, and no method.
+            owner = None  # A function of a module, not a method.
         if name not in _JOIN | _SAME | _OTHER_PATHS or (name == "join" and owner is not None):
             return UNKNOWN
         if name in ("getcwd", "cwd"):
@@ -175,7 +191,7 @@ class _Reader:
             return "~" if _name(owner) == "Path" else UNKNOWN
         if name == "format":
             return UNKNOWN if owner is None else re.sub(r"\{[^{}]*\}", UNKNOWN, self._part(owner))
-        parts = [self._part(each) for each in (owner, *call.args) if each is not None] or ["."]
+        parts = [self._part(argument) for argument in (owner, *call.args) if argument is not None] or ["."]
         if name == "dirname":
             return f"{parts[0]}/.."
         if name == "with_name":
@@ -186,13 +202,14 @@ class _Reader:
 
 
 def _name(node: ast.expr | None) -> str:
-    """The last name of `a` or `a.b`; empty for anything else."""
+    """Returns the last name of `a` or `a.b`, or an empty string for any other expression."""
     if isinstance(node, ast.Name):
         return node.id
     return node.attr if isinstance(node, ast.Attribute) else ""
 
 
 def _owner(call: ast.Call) -> ast.expr | None:
+    """Returns the `a` of a call `a.b(...)`, or None for a plain function call."""
     return call.func.value if isinstance(call.func, ast.Attribute) else None
 
 
@@ -215,7 +232,7 @@ def _is_word(node: ast.expr | None) -> TypeGuard[ast.Constant]:
 
 
 def _variable(node: ast.AST) -> ast.expr | None:
-    """The name in `os.getenv(name)`, `os.environ.get(name)` or `os.environ[name]`."""
+    """Returns the `name` in `os.getenv(name)`, `os.environ.get(name)` or `os.environ[name]`, or None."""
     if isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Load) and _name(node.value) == "environ":
         return node.slice
     if isinstance(node, ast.Call) and node.args:
@@ -226,5 +243,7 @@ def _variable(node: ast.AST) -> ast.expr | None:
 
 
 def _opens_for_writing(call: ast.Call) -> bool:
-    modes = [*call.args[:2], *(each.value for each in call.keywords if each.arg == "mode")]
-    return any(isinstance(m, ast.Constant) and re.fullmatch(r"[wax][bt+]*", str(m.value)) for m in modes)
+    modes = [*call.args[:2], *(keyword.value for keyword in call.keywords if keyword.arg == "mode")]
+    return any(
+        isinstance(mode, ast.Constant) and re.fullmatch(r"[wax][bt+]*", str(mode.value)) for mode in modes
+    )

@@ -24,26 +24,31 @@ from faultlab_cli.runs.load_files.withheld import Gate, Request
 from faultlab_operator.common.formatting import byte_size, counted
 
 READABLE_BYTES: Final = 64 * 1024
-"""So much goes as plain text, which a run's manifest and a comparison of two runs can show."""
+"""How much is sent as plain text, which a run's manifest and a comparison of two runs can show."""
 MOST_NAMED: Final = 5
 _LARGEST_CREDENTIAL: Final = 32 * 1024
 
 
 class Parcel:
-    """The files that go with one Locust file. All paths are absolute."""
+    """The files that are sent with one Locust file or client. All paths are absolute."""
 
     def __init__(self, file: Path, cwd: Path, include: Sequence[str], exclude: Sequence[str]) -> None:
-        """Raises CliError for an `include` that names nothing."""
+        """Raises CliError for an `include` pattern that matches nothing."""
         self._file, self._cwd, self._exclude = file, cwd, exclude
         self.contents: dict[Path, bytes] = {}
         self.not_sent: dict[Path, Reason] = {}
-        """The files, folders and patterns that were found and stay behind, unless the user excluded them."""
+        """The files, folders and patterns that were found but are not sent, except those that the user
+        excluded.
+        """
         self.withheld: dict[Path, Reason] = {}
-        """The same, file by file."""
+        """The single files that were found but are not sent, with the reason."""
         self._packed: dict[Path, str] = {}
         self._gate = Gate(file.parent)
         self.included: dict[Path, Path] = {}
-        """Each with the file or folder that the user named: only what is below that can be withheld."""
+        """Maps each included file to the file or folder that the user named.
+
+        Only what is below that can be withheld.
+        """
         for pattern in include:
             self._include(pattern)
 
@@ -52,32 +57,40 @@ class Parcel:
         if os.path.isfile(path):
             self.included[path] = path
             return
-        whole = path / "**" if os.path.isdir(path) else path
-        fixed = start_of(whole)
+        full_pattern = path / "**" if os.path.isdir(path) else path
+        prefix = start_of(full_pattern)
         try:
-            files = matches(fixed, whole.relative_to(fixed).parts)
+            files = matches(prefix, full_pattern.relative_to(prefix).parts)
         except TooMany:
             raise CliError(f"--include {pattern} has too many files: a load may have {LIMITS}") from None
         if not files:
             raise CliError(f"--include {pattern}: there is no such file")
-        self.included = dict.fromkeys(files, fixed) | self.included
+        self.included = dict.fromkeys(files, prefix) | self.included
 
     def is_excluded(self, path: Path) -> bool:
-        """A pattern may match the file or one of its folders, by its name or by its path."""
-        for each in (path, *path.parents) if self._exclude else ():
-            if self._file.is_relative_to(each):
+        """Returns whether an `exclude` pattern matches the file or one of its folders, by name or by path."""
+        if not self._exclude:
+            return False
+        for candidate in (path, *path.parents):
+            if self._file.is_relative_to(candidate):  # The Locust file and its folders cannot be excluded.
                 break
-            names = [each.name, str(each), self.shown(each), os.path.relpath(each, self._file.parent)]
-            if any(fnmatchcase(name, os.path.normpath(p)) for name in names for p in self._exclude):
-                return True
+            names = [
+                candidate.name,
+                str(candidate),
+                self.shown(candidate),
+                os.path.relpath(candidate, self._file.parent),
+            ]
+            for name in names:
+                if any(fnmatchcase(name, os.path.normpath(pattern)) for pattern in self._exclude):
+                    return True
         return False
 
     def may_send(self, path: Path, request: Request) -> bool:
         return not self.is_excluded(path) and not self._why_not(path, request, _content(path))
 
     def why_left(self, path: Path) -> Reason:
-        """Returns the reason for a file that the search did not find. A credential is named as one."""
-        # Thousands of files may be asked about. Credentials are small, and are not modules.
+        """Returns why a file that the search did not find is not sent. A credential is reported as such."""
+        # This is called for thousands of files, so read few: credentials are small, and are not modules.
         is_read = path.suffix != ".py" and _size(path) <= _LARGEST_CREDENTIAL
         content = _content(path) if is_read else b""
         return self._gate.why_withheld(path, Request.NAMED, path.parent, content) or Reason.UNNAMED
@@ -88,7 +101,10 @@ class Parcel:
         return self._gate.why_withheld(path, request, below, content)
 
     def fill(self, found: Found) -> None:
-        """Adds all that the code spells out, and then each further group that fits. Raises CliError."""
+        """Adds all files that the code names in full, and then each further group that fits.
+
+        Raises CliError.
+        """
         needed = self._allowed(found.named, Request.NAMED)
         needed += self._allowed(found.matched - found.named, Request.BROUGHT)
         if not self._add(needed):
@@ -98,24 +114,26 @@ class Parcel:
         self._add_groups(found.folders)
         for path in found.outside - self.contents.keys():
             self._withhold(path, Reason.OUTSIDE)
-        # These are only named: the load's pod learns from the inventory what they hold.
+        # These folders are only reported: the load's pod learns from the inventory what they contain.
         far = {path: Reason.OUTSIDE for path in found.far.named if not path.is_relative_to(found.project)}
         # A path such as `/media` is more likely that of a URL.
         far |= {path: Reason.ABSOLUTE for path in found.far.absolute.values() if path.parent != Path("/")}
-        sent = {each for path in self.contents for each in (path, *path.parents)}
+        sent: set[Path] = set()
+        for sent_file in self.contents:
+            sent.update((sent_file, *sent_file.parents))
         self.not_sent |= {
-            path: why for path, why in far.items() if path not in sent and not self.is_excluded(path)
+            path: reason for path, reason in far.items() if path not in sent and not self.is_excluded(path)
         }
 
     def _add_markers(self, markers: Iterable[Path]) -> None:
-        """Adds an empty file for each. A folder can only travel with a file in it."""
+        """Adds an empty file for each marker. A folder can only be sent with a file in it."""
         for marker in sorted(markers):
             path = marker / ".empty" if os.path.isdir(marker) else marker
             if path not in self.contents and not self.is_excluded(marker):
                 self.contents[path], self._packed[path] = b"", pack(b"")
 
     def _add_groups(self, found: Mapping[Path, list[Path] | None]) -> None:
-        """Adds the smallest first. A group is sent whole or not at all."""
+        """Adds the groups of files that fit, the smallest first. A group is sent whole or not at all."""
         groups = {name: self._allowed(files or (), Request.BROUGHT) for name, files in found.items()}
         for name in sorted(groups, key=lambda name: (sum(map(_size, groups[name])), name)):
             if is_pattern(name.name) and is_general(name.parent):
@@ -124,28 +142,29 @@ class Parcel:
             elif found[name] is None or not self._add(groups[name]):
                 self.not_sent[name] = Reason.TOO_LARGE
                 self.withheld |= dict.fromkeys(groups[name], Reason.TOO_LARGE)
-        self.withheld = {path: why for path, why in self.withheld.items() if path not in self.contents}
+        self.withheld = {path: reason for path, reason in self.withheld.items() if path not in self.contents}
 
     def _withhold(self, path: Path, reason: Reason) -> None:
         if not self.is_excluded(path):
             self.not_sent[path] = self.withheld[path] = reason
 
     def _allowed(self, paths: Iterable[Path], request: Request) -> list[Path]:
+        """Returns the new paths that may be sent, and records the others as withheld."""
         allowed, size = [], 0
         for path in sorted(set(paths) - self.contents.keys() - self.not_sent.keys()):
             if self.is_excluded(path):
                 continue
-            # Beyond the limit the group will not be sent, whatever its files hold.
+            # Beyond the limit the group will not be sent, whatever its files contain.
             content = _content(path) if size <= MOST_UNPACKED_BYTES else b""
-            if why := self._why_not(path, request, content):
-                self._withhold(path, why)
+            if reason := self._why_not(path, request, content):
+                self._withhold(path, reason)
             else:
                 allowed.append(path)
                 size += _size(path)
         return allowed
 
     def _add(self, paths: list[Path]) -> bool:
-        """Adds all of them or, if they do not fit, none."""
+        """Adds all the files, or none if they do not fit. Returns whether they fit."""
         paths = [path for path in paths if path not in self.contents]
         unpacked = sum(map(len, self.contents.values())) + sum(map(_size, paths))
         if len(self.contents) + len(paths) > MOST_FILES or unpacked > MOST_UNPACKED_BYTES:
@@ -175,9 +194,12 @@ class Parcel:
         )
 
     def files(self, root: Path, inline: Path | None) -> Files:
-        """The contents by their paths within `root`, without the file that goes `inline`."""
+        """Returns the contents by their paths within `root`, without the file `inline`.
+
+        The smallest files are kept as plain text, and the rest are packed.
+        """
         text, packed = {}, {}
-        sent = sum(sent_bytes(str(path), each) for path, each in self._packed.items())
+        sent = sum(sent_bytes(str(path), packed_text) for path, packed_text in self._packed.items())
         room = min(READABLE_BYTES, MOST_SENT_BYTES - sent)
         for path in sorted(
             self.contents.keys() - {inline}, key=lambda path: (len(self.contents[path]), path)
@@ -193,12 +215,12 @@ class Parcel:
         return Files(dict(sorted(text.items())), dict(sorted(packed.items())))
 
     def shown(self, path: Path) -> str:
-        """The path as the user would type it."""
+        """Returns the path as the user would type it: relative or absolute, whichever is shorter."""
         return min(os.path.relpath(path, self._cwd), str(path), key=len)
 
 
 def _content(path: Path) -> bytes:
-    """Returns nothing of a file that cannot be sent anyway."""
+    """Returns the file's content, or empty bytes if it is unreadable or too large to be sent."""
     try:
         return path.read_bytes() if _size(path) <= MOST_UNPACKED_BYTES else b""
     except OSError:
@@ -213,7 +235,7 @@ def _size(path: Path) -> int:
 
 
 def _as_text(content: bytes) -> str | None:
-    """None unless JSON and YAML keep it byte for byte, and readable."""
+    """Returns the content as text if JSON and YAML keep it readable and byte for byte; otherwise None."""
     try:
         text = content.decode()
     except UnicodeDecodeError:

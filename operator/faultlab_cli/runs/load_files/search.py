@@ -50,27 +50,27 @@ _MARKERS: Final = _HIDDEN_MARKERS | {"pyproject.toml", "setup.py", "setup.cfg"}
 
 @dataclass
 class Found:
-    """All paths are absolute."""
+    """The files and folders that a Locust file refers to. All paths are absolute."""
 
     project: Path
-    """The folder in which files are looked for."""
+    """The folder below which files are searched."""
     named: set[Path] = field(default_factory=set)
-    """Imported, or named in full by the code."""
+    """The files that the code imports or names in full."""
     matched: set[Path] = field(default_factory=set)
-    """By a pattern that the code spells out, such as `orders/*.json`."""
+    """The files matched by a pattern that the code spells out, such as `orders/*.json`."""
     likely: dict[Path, list[Path] | None] = field(default_factory=dict)
-    """The files of each computed name, and those named in data; None if there are too many to list."""
+    """The files that match each computed name, and those named in data files; None if there are too many."""
     folders: dict[Path, list[Path] | None] = field(default_factory=dict)
-    """Likewise, those of each folder that is named."""
+    """The files of each folder that the code names; None if there are too many."""
     outside: set[Path] = field(default_factory=set)
-    """Named by a relative path that leaves the project."""
+    """The files named by a relative path that leaves the project."""
     far: FarPaths = field(default_factory=FarPaths)
     markers: set[Path] = field(default_factory=set)
-    """The hidden files and folders that the code knows its root by. Only their names matter."""
+    """The hidden files and folders by which the code finds its project's root. Only their names matter."""
     passed: set[Path] = field(default_factory=set)
     """The folders that the code's paths lead through, whose names must be kept."""
     import_folders: list[Path] = field(default_factory=list)
-    """Where modules were found."""
+    """The folders in which modules were found."""
     runs_beside: bool = False
     """Whether relative paths start at the Locust file's folder, and not at the command's."""
     variables: set[str] = field(default_factory=set)
@@ -78,7 +78,10 @@ class Found:
 
 
 class Search:
-    """`may_read` says whether a file may be sent, and so whether what it names matters."""
+    """Finds the files that a Locust file needs.
+
+    `may_read` says whether a file may be sent, and so whether the names in it matter.
+    """
 
     def __init__(
         self, file: Path, cwd: Path, env: Mapping[str, str], may_read: Callable[[Path, Request], bool]
@@ -98,25 +101,32 @@ class Search:
         self._last_resorts = [project, project / "src"] if project else []
         self._modules: dict[Path, Mentions] = {}
         self._folders: dict[Path, set[str]] = {}
-        """Those that are named, each with the texts that name it."""
+        """The folders that the code names, each with the texts that name it."""
         self._packages: set[Path] = set()
-        """The folders of those that are imported."""
+        """The folders of the imported packages."""
         self._only_at: dict[Path, set[str]] = {start: set() for start in self._starts}
+        """Maps each folder where relative paths may start to the names that exist only there."""
         self._found = Found(self._top)
 
     def run(self, names: Iterable[str], included: Collection[Path]) -> Found:
-        """`names` are further texts that may name files, such as the values of settings."""
-        found, given = self._found, [(name, self._file.parent) for name in names]
+        """Searches until no new file turns up, and returns the result.
+
+        `names` are further texts that may name files, such as the values of settings. `included` are the
+        files that the user added.
+        """
+        found, given_texts = self._found, [(name, self._file.parent) for name in names]
         found.named.update([self._file, *included])
         while len(found.named | found.matched) <= MOST_FILES:
-            known = self._progress()
+            count_before = self._progress()
             self._read_new_modules()
-            texts = [(text, file.parent) for file, each in self._modules.items() for text in each.texts]
-            self._find_files([*given, *texts])
-            self._find_modules([text for text, _ in (*given, *texts)])
-            if known == self._progress():
+            texts: list[tuple[str, Path]] = []
+            for module, mentions in self._modules.items():
+                texts += [(text, module.parent) for text in mentions.texts]
+            self._find_files([*given_texts, *texts])
+            self._find_modules([text for text, _ in (*given_texts, *texts)])
+            if count_before == self._progress():
                 break
-        self._find_far_paths([text for text, _ in given], included)
+        self._find_far_paths([text for text, _ in given_texts], included)
         for module, mentions in self._modules.items():
             found.variables.update(mentions.variables)
             if mentions.identifiers & _READS_DOTENV:
@@ -125,8 +135,13 @@ class Search:
             self._find_files_named_in(file)
         for folder in self._whole_folders():
             self._find_whole(folder)
-        beside, *here = (len(self._only_at[start]) for start in self._starts)
-        found.runs_beside = not here or beside > here[0] or (not here[0] and not self._is_below_cwd)
+        # Guess the working directory that the code expects, from where more of its relative paths exist.
+        hits_beside_file, *hits_in_cwd = (len(self._only_at[start]) for start in self._starts)
+        found.runs_beside = (
+            not hits_in_cwd
+            or hits_beside_file > hits_in_cwd[0]
+            or (not hits_in_cwd[0] and not self._is_below_cwd)
+        )
         return found
 
     def _progress(self) -> int:
@@ -137,7 +152,8 @@ class Search:
         return self._file.is_relative_to(self._cwd) and not is_general(self._cwd)
 
     def _uses(self, identifiers: Iterable[str]) -> bool:
-        return any(not each.identifiers.isdisjoint(identifiers) for each in self._modules.values())
+        """Returns whether any module found so far uses one of these identifiers."""
+        return any(not mentions.identifiers.isdisjoint(identifiers) for mentions in self._modules.values())
 
     def _read_new_modules(self) -> None:
         for file in sorted((self._found.named | self._found.matched) - self._modules.keys()):
@@ -163,7 +179,7 @@ class Search:
             if mentions.identifiers & _IMPORTS_BY_NAME:
                 # Then any string may be a module's name, and `flows.UNKNOWN` is each module of `flows`.
                 patterns = (text.replace(UNKNOWN, "*") for text in texts)
-                names += [each for each in patterns if re.fullmatch(r"\.*\w[\w.*]*", each)]
+                names += [pattern for pattern in patterns if re.fullmatch(r"\.*\w[\w.*]*", pattern)]
             if mentions.identifiers & {"iter_modules", "walk_packages"}:
                 names += [".*", *(f"{name}.*" for name in names if not is_pattern(name))]
             for name in names:
@@ -177,57 +193,65 @@ class Search:
             if package.is_relative_to(self._top):
                 self._add_modules(package, parts)
             return
-        if parts[:1] == ["locust"]:  # Many keep their load in a locust.py, or in a folder of this name.
+        if parts[:1] == ["locust"]:  # Many projects have a locust.py, or a folder of this name.
             return
         # Code that changes `sys.path` may add any of the folders that it names.
-        named = self._folders if self._uses(_CHANGES_IMPORT_PATH) else ()
-        added = [folder for folder in named if self._add_modules(folder, parts)]
+        named_folders = self._folders if self._uses(_CHANGES_IMPORT_PATH) else ()
+        added = [folder for folder in named_folders if self._add_modules(folder, parts)]
         self._found.passed.update(added)
         if not sys.stdlib_module_names.isdisjoint(parts[:1]):
-            further = []
+            fallbacks = []
         elif len(added) == 1 and not os.path.exists(added[0] / "__init__.py"):
-            further = added  # The code's own path to it may lead nowhere in the pod, as an absolute one does.
+            fallbacks = added  # The code's own path to it, if absolute, leads nowhere in the pod.
         else:
-            further = [each for each in self._last_resorts if each in added or not added]
-        for folder in (*self._search_path, *further):
+            fallbacks = [candidate for candidate in self._last_resorts if candidate in added or not added]
+        for folder in (*self._search_path, *fallbacks):
             if self._add_modules(folder, parts):
                 if folder not in self._found.import_folders:
                     self._found.import_folders.append(folder)
                 return
 
     def _add_modules(self, folder: Path, parts: list[str]) -> bool:
+        """Records the files that importing the dotted name from this folder runs.
+
+        Returns whether there are any.
+        """
         files = _module_files(folder, parts)
         if parts and os.path.isdir(package := folder.joinpath(*parts)):
             self._packages.add(package)
-        (self._found.matched if any(map(is_pattern, parts)) else self._found.named).update(files)
+        destination = self._found.matched if any(map(is_pattern, parts)) else self._found.named
+        destination.update(files)
         return bool(files)
 
     def _find_files(self, texts: list[tuple[str, Path]]) -> None:
         """Finds the files and folders that these texts name. Each text comes with its module's folder."""
         names = []
-        for text, at in dict.fromkeys(texts):
+        for text, module_folder in dict.fromkeys(texts):
             if not _may_be_a_path(text):
                 continue
             name = _without_unknown_start(text)
             if name in _MARKERS:
-                self._find_marker(name, at)
+                self._find_marker(name, module_folder)
             if name not in _HIDDEN_MARKERS:
-                names.append((name, text, at))
-        for name, text, at in names:
-            self._note_folders(name, text, at)
+                names.append((name, text, module_folder))
+        for name, text, module_folder in names:
+            self._note_folders(name, text, module_folder)
         # The code may join any name to any folder that it names, or to that of one of its modules.
-        places = [*self._folders, *sorted(self._packages | {module.parent for module in self._modules})]
+        known_folders = [
+            *self._folders,
+            *sorted(self._packages | {module.parent for module in self._modules}),
+        ]
         unknown_starts = [*self._folders, *self._packages_with_data()]
-        for name, text, at in names:
+        for name, text, module_folder in names:
             has_unknown_start = name != text
             if UNKNOWN not in name and (
                 self._find_file(name, self._starts, counts=not has_unknown_start)
-                or self._find_file(name, [at, *places], counts=False)
+                or self._find_file(name, [module_folder, *known_folders], counts=False)
             ):
                 continue
             if pattern := self._as_pattern(name):
-                further = unknown_starts if has_unknown_start else []
-                self._find_pattern(pattern, [*self._starts, at, *further])
+                further_starts = unknown_starts if has_unknown_start else []
+                self._find_pattern(pattern, [*self._starts, module_folder, *further_starts])
 
     def _as_pattern(self, name: str) -> str | None:
         """Returns the pattern of the files that a name stands for; None if it names a single file."""
@@ -237,7 +261,10 @@ class Search:
         return name if UNKNOWN in name or is_pattern(name) else None
 
     def _find_marker(self, name: str, at: Path) -> None:
-        """Finds the nearest one above a module. The code may join any name to that folder."""
+        """Finds the nearest root marker of this name above a module.
+
+        The code may join any name to its folder.
+        """
         for folder in (at, *at.parents):
             if folder.is_relative_to(self._top) and os.path.exists(folder / name):
                 self._folders.setdefault(folder, set())
@@ -247,13 +274,18 @@ class Search:
 
     def _find_far_paths(self, given: list[str], included: Collection[Path]) -> None:
         own_paths = set(map(str, self._modules))  # The values of `__file__`, which are right in the pod too.
-        texts = [text for each in self._modules.values() for text in each.texts if text not in own_paths]
+        texts: list[str] = []
+        for mentions in self._modules.values():
+            texts += [text for text in mentions.texts if text not in own_paths]
         self._found.far = far_paths([*given, *texts], self._starts)
-        folders = {folder for file in included for folder in file.parents}
-        for way in self._found.far.ways:
+        included_folders: set[Path] = set()
+        for file in included:
+            included_folders.update(file.parents)
+        for path in self._found.far.ways:
             # An included file outside the project is of use only if the code's path still leads to it.
-            if normal(way) in folders and not normal(way).is_relative_to(self._top):
-                self._found.passed.update(normal(each) for each in (way, *way.parents) if each.name == "..")
+            if normal(path) in included_folders and not normal(path).is_relative_to(self._top):
+                prefixes = (path, *path.parents)
+                self._found.passed.update(normal(prefix) for prefix in prefixes if prefix.name == "..")
 
     def _packages_with_data(self) -> list[Path]:
         return sorted(self._packages) if self._uses(_READS_PACKAGES) else []
@@ -261,23 +293,23 @@ class Search:
     def _note_folders(self, name: str, text: str, at: Path) -> None:
         if UNKNOWN in name:
             return
-        near = self._folders_called(name, [*self._starts, at])
-        for folder in near or self._folders_called(name, [*self._folders, *self._packages_with_data()]):
+        nearby = self._folders_called(name, [*self._starts, at])
+        for folder in nearby or self._folders_called(name, [*self._folders, *self._packages_with_data()]):
             if folder in self._folders or len(self._folders) < MOST_FOLDERS:
                 self._folders.setdefault(folder, set()).add(text)
-        if len(near) == 1 and not name.startswith(("/", ".")):
+        if len(nearby) == 1 and not name.startswith(("/", ".")):
             for start in self._starts:
-                if normal(start / name) == near[0] and not os.path.exists(near[0] / "__init__.py"):
+                if normal(start / name) == nearby[0] and not os.path.exists(nearby[0] / "__init__.py"):
                     self._only_at[start].add(name)
 
     def _folders_called(self, name: str, starts: Iterable[Path]) -> list[Path]:
         folders = dict.fromkeys(normal(start / name) for start in starts)
-        return [each for each in folders if each.is_relative_to(self._top) and os.path.isdir(each)]
+        return [folder for folder in folders if folder.is_relative_to(self._top) and os.path.isdir(folder)]
 
     def _find_file(self, text: str, starts: list[Path], *, counts: bool) -> bool:
         """Looks for the file in each of `starts`, and returns whether any has it.
 
-        With `counts`, a file that only one of them has is evidence for the code's working directory.
+        With `is_evidence`, a file that only one of them has is evidence for the code's working directory.
         """
         is_relative = not text.startswith("/")
         hits = [start for start in starts if os.path.isfile(normal(start / text))]
@@ -303,17 +335,18 @@ class Search:
         has_suffix = re.search(r"\.\w+$", pattern) is not None
         hits = []
         for start in dict.fromkeys(starts):
-            whole = normal(start / pattern)
-            fixed = start_of(whole)
-            parts = whole.relative_to(fixed).parts
-            # Next to the code, only `*.csv` says anything; `*` is any text at all.
-            is_vague = not has_suffix and self._holds_the_code(fixed)
-            if is_vague or not parts or not fixed.is_relative_to(self._top) or not os.path.isdir(fixed):
+            full_pattern = normal(start / pattern)
+            prefix = start_of(full_pattern)
+            parts = full_pattern.relative_to(prefix).parts
+            # Next to the code, only a pattern with a suffix, such as `*.csv`, is meaningful; `*` could be any
+            # text.
+            is_vague = not has_suffix and self._holds_the_code(prefix)
+            if is_vague or not parts or not prefix.is_relative_to(self._top) or not os.path.isdir(prefix):
                 continue
             try:
-                files = matches(fixed, parts) if has_suffix else self._data(matches(fixed, parts))
+                files = matches(prefix, parts) if has_suffix else self._data(matches(prefix, parts))
             except TooMany:
-                self._found.likely[whole] = None
+                self._found.likely[full_pattern] = None
                 continue
             if not files:
                 continue
@@ -322,20 +355,29 @@ class Search:
             if UNKNOWN not in text and has_suffix:
                 self._found.matched.update(files)
             else:
-                self._found.likely[whole] = files
+                self._found.likely[full_pattern] = files
         if len(hits) == 1 and hits[0] in self._only_at and not text.startswith("/"):
             self._only_at[hits[0]].add(text)
 
     def _whole_folders(self) -> list[Path]:
         """Returns the named folders, except the mere starts of longer paths and names of packages."""
         modules = self._modules.values()
-        only_joined = {name for each in modules for name in each.joined}
-        only_joined -= {name for each in modules for name in each.passed_on}
-        starts = {text for each in modules for text, name in each.definitions.items() if name in only_joined}
-        starts -= {text for each in modules for text in each.texts if text not in each.definitions}
+        only_joined: set[str] = set()
+        for mentions in modules:
+            only_joined |= mentions.joined
+        for mentions in modules:
+            only_joined -= mentions.passed_on
+        # A text is a mere start if it is only assigned to a variable that is only used within longer texts.
+        starts: set[str] = set()
+        for mentions in modules:
+            starts.update(text for text, name in mentions.definitions.items() if name in only_joined)
+        for mentions in modules:
+            starts.difference_update(text for text in mentions.texts if text not in mentions.definitions)
         named = [folder for folder, texts in self._folders.items() if texts - starts]
         packages = self._packages_with_data()
-        return [*named, *packages] if self._uses(_LISTS) else [each for each in named if each not in packages]
+        if self._uses(_LISTS):
+            return [*named, *packages]
+        return [folder for folder in named if folder not in packages]
 
     def _find_whole(self, folder: Path) -> None:
         if self._holds_the_code(folder) or why_not_by_name(folder, self._file.parent) in OF_NO_LOAD:
@@ -351,21 +393,30 @@ class Search:
                 self._keep_way(start / text / "*")
 
     def _data(self, files: list[Path]) -> list[Path]:
-        """Leaves out modules, which are found by their imports, unless the code computes those."""
+        """Drops modules from the files, since imports find them, unless the code computes its imports."""
         return files if self._uses(_IMPORTS_BY_NAME) else [file for file in files if file.suffix != ".py"]
 
     def _holds_the_code(self, folder: Path) -> bool:
-        """Whether imports start there or below. Such a folder has a whole project, and not a load's data."""
-        return any(each.is_relative_to(folder) for each in (*self._search_path, *self._found.import_folders))
+        """Returns whether imports start in or below the folder, which then has a whole project and not just
+        data.
+        """
+        import_roots = (*self._search_path, *self._found.import_folders)
+        return any(root.is_relative_to(folder) for root in import_roots)
 
     def _keep_way(self, path: Path) -> None:
-        """`../load/users.csv` finds its file only if the folder is still called `load`."""
-        for each in path.parents:
-            if each.name == ".." and normal(each).is_relative_to(self._top):
-                self._found.passed.add(normal(each))
+        """Records the folders to which the path climbs, because their layout must be kept.
+
+        `../load/users.csv` finds its file only if the folder is still called `load`.
+        """
+        for prefix in path.parents:
+            if prefix.name == ".." and normal(prefix).is_relative_to(self._top):
+                self._found.passed.add(normal(prefix))
 
     def _find_files_named_in(self, file: Path) -> None:
-        """A configuration often names the data or its folder, and a table the files to upload."""
+        """Finds the files and folders that a data file names.
+
+        A configuration often names the data or its folder, and a table names the files to upload.
+        """
         if file.suffix not in (*_CONFIGURATIONS, *_TABLES):
             return
         text = self._content(file).decode(errors="replace")
@@ -374,12 +425,12 @@ class Search:
         if file in self._found.named and file.suffix in _CONFIGURATIONS:
             for value in values[:MOST_NAMES_IN_DATA]:
                 self._note_folders(value, value, file.parent)
-        for word in [each for each in values if "." in each][:MOST_NAMES_IN_DATA]:
+        for word in [candidate for candidate in values if "." in candidate][:MOST_NAMES_IN_DATA]:
             for start in (*self._starts, file.parent, *self._folders):
                 if not os.path.isfile(f"{start}/{word}"):
                     continue
-                if (named := normal(start / word)).is_relative_to(self._top):
-                    self._found.likely[named] = [named]
+                if (named_file := normal(start / word)).is_relative_to(self._top):
+                    self._found.likely[named_file] = [named_file]
                     if start in self._only_at and start != file.parent:
                         self._only_at[start].add(word)
 
@@ -389,12 +440,12 @@ def _may_be_a_path(text: str) -> bool:
 
 
 def _without_unknown_start(text: str) -> str:
-    """`UNKNOWN/../data/a.csv` is a `data/a.csv` in some folder."""
+    """Removes an unknown start: `UNKNOWN/../data/a.csv` is a `data/a.csv` in some folder."""
     return re.sub(f"^(?:{UNKNOWN}+/+(?:\\.\\./+)*)+", "", text)
 
 
 def _module_files(folder: Path, parts: list[str]) -> list[Path]:
-    """The files that importing this name from this folder runs. `*` is each module of a package."""
+    """Returns the files that importing the dotted name from this folder runs. `*` means all modules."""
     files: list[Path] = []
     for part in parts:
         if is_pattern(part):

@@ -25,30 +25,33 @@ OF_NO_LOAD: Final = (Reason.ENVIRONMENT, Reason.EARLIER_RUN)
 
 
 class Request(Enum):
-    """How a file was asked for. The more exactly, the fewer reasons hold it back."""
+    """How explicitly a file was requested. The more explicit, the fewer reasons can withhold it."""
 
     INCLUDED = auto()
-    """The user gave its own name to `--include`."""
+    """The user named this very file with `--include`."""
     NAMED = auto()
     """The code imports it or has its name, or `--include` has its folder or a pattern."""
     BROUGHT = auto()
-    """A pattern or a folder in the code, or a name in a data file, brought it along."""
+    """The file was only matched by a pattern or a folder in the code, or named in a data file."""
 
 
 class Gate:
-    """The rules for the files of the Locust file in `folder`."""
+    """Decides which files may be sent with the Locust file in `folder`."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._ignored: dict[Path, set[Path] | None] = {}
 
     def why_withheld(self, path: Path, request: Request, below: Path, content: bytes) -> Reason | None:
-        """Returns None if the file may be sent. The names of `below` and of its parents are not judged."""
+        """Returns why the file must not be sent, or None if it may.
+
+        The names of the folder `below` and of its parents are not judged.
+        """
         if request is Request.INCLUDED:
             return None
         real = Path(os.path.realpath(path))
         if real != path and not real.is_relative_to(os.path.realpath(below)):
-            link = next(each for each in (path, *path.parents) if os.path.islink(each))
+            link = next(ancestor for ancestor in (path, *path.parents) if os.path.islink(ancestor))
             if not real.is_relative_to(link.parent):
                 return Reason.LINK
         if not str(path).isprintable():
@@ -62,60 +65,66 @@ class Gate:
         if request is Request.NAMED:
             return None
         # The folders around the code say nothing about one file.
-        own = [each for end in (path, real) for each in _own_parts(end, self._folder)]
-        if any(has_telling_name(each.name) for each in own) or holds_a_login(content):
+        own_paths = [*_own_parts(path, self._folder), *_own_parts(real, self._folder)]
+        if any(has_telling_name(own_path.name) for own_path in own_paths) or holds_a_login(content):
             return Reason.SUSPECT
         ignored = self._ignored_around(path)
         if ignored is None:
             return Reason.GIT_FAILED
-        return None if ignored.isdisjoint(own) else Reason.IGNORED
+        return None if ignored.isdisjoint(own_paths) else Reason.IGNORED
 
     def _ignored_around(self, path: Path) -> set[Path] | None:
-        repository = next((each for each in path.parents if os.path.exists(each / ".git")), None)
+        """Returns the paths that git ignores in the file's repository.
+
+        Returns None if git fails and a .gitignore may apply to the file.
+        """
+        repository = next((folder for folder in path.parents if os.path.exists(folder / ".git")), None)
         if repository is None:
             return set()
         if repository not in self._ignored:
             self._ignored[repository] = _ignored_in(repository)
         ignored = self._ignored[repository]
         if ignored is None:
-            folders = (each for each in path.parents if each.is_relative_to(repository))
-            return None if any(os.path.exists(each / ".gitignore") for each in folders) else set()
+            folders = (folder for folder in path.parents if folder.is_relative_to(repository))
+            return None if any(os.path.exists(folder / ".gitignore") for folder in folders) else set()
         return ignored
 
 
 def why_not_by_name(path: Path, below: Path) -> Reason | None:
-    """Judges a file or folder by its name, and by those of its folders within `below`."""
-    for each in _own_parts(path, below):
-        name = each.name.lower()
-        is_folder = os.path.isdir(each)
-        is_code = os.path.isfile(each / "__init__.py") if is_folder else name.endswith(".py")
+    """Returns why a path is withheld for its name or that of a folder within `below`; None if it is not."""
+    for own_path in _own_parts(path, below):
+        name = own_path.name.lower()
+        is_folder = os.path.isdir(own_path)
+        is_code = os.path.isfile(own_path / "__init__.py") if is_folder else name.endswith(".py")
         if not is_code and has_credential_name(name):
             return Reason.CREDENTIAL
-        if name in _CACHES or (is_folder and any(os.path.exists(each / mark) for mark in _ENVIRONMENT_MARKS)):
+        if name in _CACHES or (
+            is_folder and any(os.path.exists(own_path / mark) for mark in _ENVIRONMENT_MARKS)
+        ):
             return Reason.ENVIRONMENT
         if name.startswith("."):
             return Reason.HIDDEN
-        if is_folder and all(os.path.isfile(each / mark) for mark in ("run.json", "events.ndjson")):
+        if is_folder and all(os.path.isfile(own_path / mark) for mark in ("run.json", "events.ndjson")):
             return Reason.EARLIER_RUN
     return None
 
 
 def _own_parts(path: Path, below: Path) -> list[Path]:
     """Returns the path and its folders, without `below` and the folders above that."""
-    parts = []
+    paths = []
     while path.parts != below.parts[: len(path.parts)]:
-        parts.append(path)
+        paths.append(path)
         path = path.parent
-    return parts
+    return paths
 
 
 def _ignored_in(repository: Path) -> set[Path] | None:
     """Returns the files and whole folders that git ignores; None if git is missing or refuses."""
     command = ["git", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"]
     try:
-        listed = subprocess.run(
+        process = subprocess.run(
             command, cwd=repository, capture_output=True, timeout=_GIT_TIMEOUT_S, check=True
         )
     except (OSError, subprocess.SubprocessError):
         return None
-    return {repository / name for name in os.fsdecode(listed.stdout).split("\0") if name}
+    return {repository / name for name in os.fsdecode(process.stdout).split("\0") if name}
