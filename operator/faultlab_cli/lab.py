@@ -64,6 +64,7 @@ def start(*, persist: bool) -> world.WorldInfo:
 
 
 def _add_remedy(refusal: world.NamespacesForbidden) -> str:
+    """Returns the error's message, followed by the step that allows namespaces on this machine."""
     # Imported late, because the doctor's package takes long to load.
     from faultlab_cli.doctor.check import Machine
     from faultlab_cli.doctor.namespaces import suggest_fix
@@ -75,6 +76,7 @@ def _add_remedy(refusal: world.NamespacesForbidden) -> str:
 
 
 def _start_at(port: int, persist: bool) -> world.WorldInfo:
+    """Starts the embedded world with the lab in it, and its pages on this port."""
     return world.up(
         home(),
         objects(),
@@ -117,7 +119,7 @@ def running() -> world.WorldInfo | None:
 
 
 def has_state() -> bool:
-    """Whether the world has stored objects, which it finds again at its next start."""
+    """Returns whether the world has stored objects, which it finds again at its next start."""
     return Home(home()).database.exists()
 
 

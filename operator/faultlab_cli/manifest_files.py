@@ -87,6 +87,7 @@ def with_lines(documents: list[Any], text: str, source: str) -> list[Manifest]:
 
 
 def _read(file: Path | None) -> tuple[str, list[Any]]:
+    """Returns the text of a file (None: standard input) and its documents. Raises CliError."""
     source = str(file or "standard input")
     try:
         text = parsing.read_text(file) if file else parsing.decode(sys.stdin.buffer, source)
@@ -110,7 +111,7 @@ def refuse_compose(path: str) -> None:
 
 
 def is_compose(document: Any) -> bool:
-    """Whether a document is a Docker Compose file: it has no `kind`, and defines or includes services."""
+    """Returns whether a document is a Compose file: it has no `kind`, and defines or includes services."""
     if not isinstance(document, dict) or "kind" in document or "apiVersion" in document:
         return False
     only_includes = isinstance(document.get("include"), list) and document.keys() <= {"include", "name"}
@@ -118,7 +119,7 @@ def is_compose(document: Any) -> bool:
 
 
 def is_compose_tag(error: InputError) -> bool:
-    """Whether an input could not be parsed because of one of Compose's own YAML tags."""
+    """Returns whether an input could not be parsed because of one of Compose's own YAML tags."""
     return isinstance(error, UnknownTag) and error.tag in ("!reset", "!override")
 
 

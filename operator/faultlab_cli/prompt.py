@@ -144,6 +144,7 @@ class Store:
         self._failure = why
 
     def _exchange(self, words: Sequence[bytes]) -> Any:
+        """Sends one command and returns the raw reply. Raises NoReply."""
         if self._socket is None:
             raise NoAnswer("not connected")
         deadline = time.monotonic() + ANSWER_TIMEOUT_S

@@ -124,6 +124,7 @@ def _from_file(file: Path) -> str:
 
 
 def _from_plugin(config: Document, cluster: Document, context: ssl.SSLContext | None) -> Credential:
+    """Runs a credential plugin, and returns its credential. A client certificate is loaded into `context`."""
     command, output = config["command"], run_plugin(config, cluster)
     try:
         status = json.loads(output)["status"]

@@ -73,6 +73,7 @@ def _cluster_info(cluster: Document) -> Document:
 
 
 def _run(command: list[str], environment: dict[str, str], *, interactive: bool) -> bytes:
+    """Runs the plugin's command, and returns its standard output. Raises CredentialsError if it fails."""
     tail = bytearray()
     read_end, write_end = os.pipe()
     relay = threading.Thread(target=_relay, args=(read_end, tail), name="plugin-stderr", daemon=True)

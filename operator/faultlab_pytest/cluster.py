@@ -218,6 +218,10 @@ class Cluster:
         timeout_s: float,
         namespace: str | None,
     ) -> Document | None:
+        """Polls the object until `is_met` is true of it, and returns it. Raises WaitFailed.
+
+        `goal` describes the condition in the error's message.
+        """
         path, deadline = self._path(name, namespace), time.monotonic() + timeout_s
         while True:
             obstacle, obj, missing = self._obstacle(), self._kube.find(path), ""

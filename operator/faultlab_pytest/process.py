@@ -83,6 +83,7 @@ class Process:
         return self._end(lifeline.KILL)
 
     def _end(self, order: bytes) -> int:
+        """Sends STOP or KILL to the lifeline, waits for the program to end, and returns its exit code."""
         self._ended_on_purpose = True
         pipe = self._lifeline.stdin
         if pipe is not None and not pipe.closed:

@@ -112,6 +112,7 @@ def alternatives_of(scenario: Document, request: Request) -> list[Variant]:
 
 
 def _alternative(scenario: Document, alternative: Document, request: Request) -> Document:
+    """Returns an alternative's manifest: another scenario that it names, or this one with its settings."""
     from faultlab_operator.judge.lesson.remedies import merged_settings
 
     if alternative.get("scenario"):

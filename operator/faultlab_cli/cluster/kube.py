@@ -300,6 +300,7 @@ class Kube:
         return known
 
     def _discovery(self, path: str) -> Document:
+        """Returns an API group's discovery document, or an empty dict if it is missing or unavailable."""
         try:
             found: Document = self.get(path)
         except ApiError as error:

@@ -243,6 +243,7 @@ class OperatorPod:
             raise OperatorAway(f"the operator does not answer: {route.describe_failure(error)}") from error
 
     def _observe(self) -> _Observation:
+        """Lists the operator's pods, and returns a ready one or else what is wrong with them."""
         pods = self._pods(f"/api/v1/namespaces/{self.lab_namespace}/pods")
         live_pods = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
         for pod in live_pods:

@@ -38,12 +38,12 @@ def _pattern(word: str) -> str:
 
 
 def _mentions(text: str, words: Sequence[str]) -> bool:
-    """Whether every one of `words` begins a word of the text."""
+    """Returns whether every one of `words` begins a word of the text."""
     return all(re.search(_pattern(word), text, re.IGNORECASE) for word in words)
 
 
 def _has_phrase(text: str, phrase: str) -> bool:
-    """Whether the text has these whole words in a row."""
+    """Returns whether the text has these whole words in a row."""
     return f" {' '.join(key_of(phrase))} " in f" {' '.join(words_of(text))} "
 
 

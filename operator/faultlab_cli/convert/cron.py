@@ -60,6 +60,7 @@ def _whole_seconds(schedule: str) -> str:
 
 
 def _translate_fields(fields: list[str]) -> str:
+    """Rewrites the fields of a cron expression so that cronsim reads them as robfig/cron does."""
     *times, days, months, weekdays = map(_normalized, fields)
     weekdays = re.sub(r"(?<![\w-])(\w+)/", r"\1-6/", weekdays)
     if "*" not in (days, weekdays):

@@ -52,6 +52,7 @@ def _network(spec: Spec, draft: Draft) -> Effects:
 
 
 def _on_packets(spec: Spec, draft: Draft) -> Document:
+    """Returns the NetworkFault's fields for loss, duplication, corruption, delay and rate."""
     claim = spec.link_claim()
     effects: Document = {}
     for name, chance in (("loss", claim.loss), ("duplicate", claim.duplicate), ("corrupt", claim.corrupt)):

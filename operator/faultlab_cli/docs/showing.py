@@ -71,6 +71,7 @@ class _Quiet(SimpleHTTPRequestHandler):
 
 
 def _listen(port: int) -> ThreadingHTTPServer:
+    """Creates the site's server on a loopback port. Port 0 means the preferred port, or else any free one."""
     handler = functools.partial(_Quiet, directory=str(SITE))
     if not port:
         with contextlib.suppress(OSError):

@@ -206,7 +206,7 @@ def _section(page: Page, mark: Mark | None) -> Place:
 
 
 def _is_guide(page: Page) -> bool:
-    """Whether the page explains the lab to its users, unlike the reference and the pages for contributors."""
+    """Returns whether the page is a guide for users, and not the reference or a page for contributors."""
     return not page.name.startswith((REFERENCE, *BACKGROUND))
 
 

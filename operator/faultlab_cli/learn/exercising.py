@@ -116,6 +116,7 @@ class Session:
                     self.print_solution()
 
     def _check(self, source: bytes) -> None:
+        """Checks this version of the student's code, and prints the result."""
         dialogue, code = self._dialogue, answer.decode(source)
         dialogue.say(f"Running {self._path} ...", style="dim")
         result = answer.check_apart(self._exercise.name, code)
@@ -153,6 +154,7 @@ class Session:
 
 
 def _is_typed_within(seconds: float) -> bool:
+    """Waits up to `seconds`, and returns whether there is input to read."""
     if sys.platform == "win32":
         import msvcrt
 

@@ -49,7 +49,7 @@ def state_tables(state: Sequence[Panel], before: Sequence[Panel], *, only_change
 
 
 def is_same(state: Sequence[Panel], before: Sequence[Panel]) -> bool:
-    """Whether two steps have the same state, apart from timers and clocks."""
+    """Returns whether two steps have the same state, apart from timers and clocks."""
     return [_settled(as_table(panel)) for panel in state] == [_settled(as_table(panel)) for panel in before]
 
 

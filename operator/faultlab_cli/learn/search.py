@@ -32,7 +32,7 @@ def exercises_on(topic: str) -> list[Listed]:
 
 
 def _mentions(text: str, topic: str) -> bool:
-    """Whether each word of the topic is a word of the text, or begins one."""
+    """Returns whether each word of the topic is a word of the text, or begins one."""
     words, topic_words = set(words_of(text)), key_of(topic)
     for prefix in topic_words:
         begins_word = len(prefix) >= MIN_PREFIX_LENGTH and any(word.startswith(prefix) for word in words)

@@ -99,6 +99,8 @@ def _run_job(
 
 @contextmanager
 def _forwarding_signals(send: Callable[[Signalled], None]) -> Iterator[None]:
+    """Passes the signals that this process receives during the block to `send`."""
+
     def forward(number: int, _frame: object) -> None:
         send(Signalled(number, from_terminal=number in _OF_THE_TERMINAL and _in_foreground()))
 

@@ -94,7 +94,7 @@ def supervise(
 
 
 def main() -> None:
-    """The entry point of the supervisor process."""
+    """Runs the supervisor process, whose arguments `supervise` provides."""
     messages, results, grace_s, *command = sys.argv[1:]
     become_subreaper()
     outcome = _Supervisor(float(grace_s), Connection(int(messages))).run(command, os.environ)
@@ -113,6 +113,7 @@ class _Supervisor:
         self._forwarded: set[int] = set()
 
     def run(self, command: Sequence[str], environment: Mapping[str, str]) -> JobResult:
+        """Starts the command, and enforces the lease until the whole job has ended."""
         if early_signals := self._receive(0.0):
             return JobResult(128 + early_signals[0].number)
         if self._aborted:

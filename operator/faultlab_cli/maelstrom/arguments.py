@@ -121,6 +121,10 @@ def _read(given: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _challenge_runs(name: str, given: Mapping[str, Any], changes: dict[str, Any]) -> list[Options]:
+    """Returns the runs of a challenge with the user's changes.
+
+    Raises OptionError for an option that it fixes.
+    """
     if name not in CHALLENGES:
         raise OptionError(f"there is no challenge {name!r}; there are {', '.join(CHALLENGES)}")
     runs = CHALLENGES[name].runs

@@ -92,6 +92,10 @@ class Campaign:
         self._console.print(f"\n{place}{self._job.title}. {nodes}, seed {seed}{faults}.", style="bold")
 
     def _execute(self, options: Options, faults: Sequence[Fault] | None, folder: Path) -> Result:
+        """Runs the nodes once, judges the run, and writes its files.
+
+        `faults` None means the planned faults.
+        """
         started = datetime.now(UTC)
         with Processes(self._job.command, options.nodes) as host:
             run = Run(host, options, lambda stage: self._console.print(f"  {stage} ...", style="dim"))
@@ -140,6 +144,7 @@ class Campaign:
             console.print(f"  again    {result.command}", soft_wrap=True)
 
     def _shrink(self, failed: Result, folder: Path) -> None:
+        """Repeats a failed run with fewer faults, and prints the smallest set with which it still fails."""
         options, decisive = failed.record.options, failed.judgement.decisive
         assert decisive
         if not (planned := plan(options)):

@@ -53,7 +53,7 @@ def without_faults(scenario: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def has_its_client(scenario: Mapping[str, Any]) -> bool:
-    """Whether the manifest has the client's code, or says where it is."""
+    """Returns whether the manifest has the client's code, or says where it is."""
     match scenario:
         case {"spec": {"load": {"client": dict(client)}}}:
             return any(field in client for field in ("inline", "configMap", "files", "packedFiles"))

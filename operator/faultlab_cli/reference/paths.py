@@ -39,6 +39,7 @@ def resolve(path: str) -> Field:
 
 
 def complete(incomplete: str) -> list[str]:
+    """Returns the shell completions for a kind, a check or a path of fields."""
     before, dot, last = incomplete.rpartition(".")
     if dot:
         try:
@@ -64,6 +65,7 @@ def _group_in(steps: Sequence[str], kind: Kind) -> list[str]:
 
 
 def _descend(field: Field, steps: Sequence[str]) -> Field:
+    """Returns the field that the steps lead to from `field`. Raises CliError with suggestions."""
     if not steps:
         return field
     step, *rest = steps

@@ -94,6 +94,7 @@ def _converted(field: Field, definitions: dict[str, Schema], *, patch: bool) -> 
 
 
 def _specs_by_kind(field: Field, definitions: dict[str, Schema]) -> list[Schema]:
+    """Returns conditional schemas that check a nested `spec` by the kind that is named beside it."""
     if "kind" in field.children:
         return [
             {"if": _is_of(kind), "then": {"properties": {"spec": _spec(kind, definitions, patch=False)}}}

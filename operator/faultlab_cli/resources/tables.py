@@ -164,6 +164,10 @@ class _Watch:
                 self._handle(event["type"], event["object"])
 
     def _handle(self, event: str, content: Document) -> None:
+        """Prints the rows of one watch event, and updates the resource version.
+
+        Raises ApiError for an error.
+        """
         if event == "ERROR":
             raise ApiError(int(content.get("code") or 0), content, self._kube.origin)
         if event == "BOOKMARK":

@@ -193,7 +193,7 @@ def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
 def _ending(
     outcome: Outcome, verdict: VerdictDocument, lesson: Lesson, next_steps: Sequence[NextStep], width: int
 ) -> list[Paragraph]:
-    """Returns the reasons, the advice and the links. They come first for an Inconclusive run, else last."""
+    """Returns the reasons, the advice and the links. The links are last, or first if Inconclusive."""
     links = [Paragraph(_label("Report"), "", _Priority.REPORT, verbatim=str(outcome.folder / REPORT_FILE))]
     if outcome.page:
         links.insert(0, Paragraph(_label("Page"), "", _Priority.FURTHER_STEP, verbatim=outcome.page))

@@ -100,7 +100,7 @@ def fetch(
 
 
 def _was_refused(run: RunSummary) -> bool:
-    """Whether the operator rejected the scenario before starting it, as it does for a mistyped field."""
+    """Returns whether the operator rejected the scenario before starting it, as for a mistyped field."""
     return run.phase == "Done" and not run.files.keys() & {VERDICT_FILE, HISTORY_FILE}
 
 

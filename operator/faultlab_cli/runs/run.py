@@ -283,7 +283,7 @@ class RunningScenario:
             time.sleep(0.2)
 
     def _pods_of(self, systems: list[dict[str, Any]]) -> bool:
-        """Whether pods are left, of these systems or of the scenario's own StatefulSets and Deployments."""
+        """Returns whether pods are left of these systems, or of the scenario's own workloads."""
         system_keys = {(system["kind"], system["metadata"]["name"]) for system in systems}
         path = f"/api/v1/namespaces/{self._namespace}/pods"
         if self._kube.items(path, params={"labelSelector": f"{SCENARIO}={self.name}"}):
@@ -294,7 +294,7 @@ class RunningScenario:
 
 
 def _never_began(view: LiveView) -> bool:
-    """Whether the operator refused the scenario in its dry run."""
+    """Returns whether the operator refused the scenario in its dry run."""
     return [phase.name for phase in view.phases] == ["Done"]
 
 

@@ -212,6 +212,7 @@ class SimConnection:
         """Does nothing, because the connection has no resources."""
 
     def _arrive(self, command: tuple[str, ...], waiting: _Waiting) -> None:
+        """Delivers a command to the member, unless a partition drops it."""
         if not self._reaches():
             return
         spec = COMMANDS[command[0]]

@@ -177,6 +177,7 @@ class SimulatedWorld:
         self.recorder.load_start_ns = wall_ns(self._load_started_at)
 
     def _collect(self, progress: Progress) -> None:
+        """Moves the load's history into the run's directory, and writes the run's record."""
         if self._users is None:
             return
         self._history_complete = self._users.status().phase == "finished"

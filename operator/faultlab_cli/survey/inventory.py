@@ -197,6 +197,7 @@ def _why_left_out(source: Source, namespace: str) -> str:
 def _called_by(
     caller: Workload, namespace: str, services: Mapping[str, Sequence[Workload]]
 ) -> list[Workload]:
+    """Returns the workloads that the caller is known to call, by its settings or by the names of stores."""
     called: list[Workload] = []
     for host in sorted(caller.hosts):
         labels = host.removesuffix(".").removesuffix(".cluster.local").removesuffix(".svc").split(".")

@@ -172,6 +172,7 @@ def _stores_behind(entrance: Entrance, inventory: Inventory) -> list[list[Worklo
 def _add_stores(
     plan: Plan, inventory: Inventory, stores: Sequence[Sequence[Workload]], secrets: Mapping[str, str]
 ) -> None:
+    """Adds a scenario for each testable store to the plan, and a remark for every other workload."""
     for group in stores:
         if reason := why_untestable(group, inventory, secrets):
             plan.remarks.append(f"the store of {', '.join(workload.name for workload in group)} {reason}")
@@ -211,6 +212,7 @@ def _why_unloaded(workload: Workload, inventory: Inventory) -> str:
 
 
 def _add_service(plan: Plan, inventory: Inventory, entrance: Entrance) -> None:
+    """Adds the experiments for the service behind the port to the plan."""
     front = entrance.workload
     if front.replicas > MOST_MEMBERS:
         plan.remarks.append(f"{front.title} {_TOO_MANY}")

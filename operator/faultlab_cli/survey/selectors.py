@@ -117,7 +117,7 @@ def _selector(values: Values, own: Sequence[Labels], others: Sequence[Labels]) -
 
 
 def _matches(labels: Labels, values: Values, absent: Sequence[str]) -> bool:
-    """Whether a selector without exceptions would select a pod with these labels."""
+    """Returns whether a selector without exceptions would select a pod with these labels."""
     for key, allowed in values.items():
         if key not in labels:
             return False

@@ -55,7 +55,7 @@ def why_untestable(group: Sequence[Workload], inventory: Inventory, logins: Mapp
 
 
 def _are_unrelated_copies(group: Sequence[Workload]) -> bool:
-    """Whether the store consists of several identical pods that show no sign of replication."""
+    """Returns whether the store consists of several identical pods that show no sign of replication."""
     first = group[0]
     assert first.server is not None
     are_copies = first.kind in ("Deployment", "DaemonSet") and first.replicas > 1 and len(group) == 1

@@ -236,6 +236,7 @@ def _lasting_labels(pods: Sequence[Object]) -> dict[str, str]:
 
 
 def _primary_label(source: Source) -> dict[str, str]:
+    """Returns the label that marks the primary among the pods, or an empty dict."""
     for pod in source.pods:
         for key, value in labels_of(pod).items():
             if _ROLE.search(key) and value in _LEADS and key not in source.labels:
@@ -244,6 +245,7 @@ def _primary_label(source: Source) -> dict[str, str]:
 
 
 def _ready_after_s(container: Object) -> int | None:
+    """Returns how long the probes may take to find a new container ready; None without a readiness probe."""
     if not container.get("readinessProbe"):
         return None
     probes = [container[kind] for kind in ("startupProbe", "readinessProbe") if container.get(kind)]
@@ -261,7 +263,7 @@ def _rolls(spec: Object) -> bool:
 
 
 def covers(selector: Object | None, labels: Mapping[str, str]) -> bool:
-    """Whether a selector matches the labels. An empty selector matches all, and a missing one none."""
+    """Returns whether a selector matches the labels. An empty selector matches all, a missing one none."""
     if selector is None:
         return False
     try:

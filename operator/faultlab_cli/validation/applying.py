@@ -48,6 +48,7 @@ def read_checked(
 
 
 def _diagnose(manifests: Sequence[Manifest], destination: Destination) -> list[Diagnostic]:
+    """Returns the mistakes and warnings of the manifests. Stops once there are more than MAX_MISTAKES."""
     planned = [_kind_and_name(manifest.document) for manifest in manifests]
     adds_kinds = any(kind in ("CustomResourceDefinition", "APIService") for kind, _ in planned)
     diagnostics: list[Diagnostic] = []

@@ -59,7 +59,7 @@ class Destination:
         return ""
 
     def has_object(self, document: Document) -> bool:
-        """Whether an object with this manifest's name exists already."""
+        """Returns whether an object with this manifest's name exists already."""
         if self.kube is None:
             return False
         try:

@@ -212,7 +212,7 @@ class _ManifestCheck:
 
 
 def _hides_a_system(mistakes: list[Mistake]) -> bool:
-    """Whether a mistake makes the kind or name of one of the scenario's systems unknown."""
+    """Returns whether a mistake makes the kind or name of one of the scenario's systems unknown."""
     for mistake in mistakes:
         for path in (mistake.path, mistake.meant or ()):
             if path[:2] == ("spec", "systems") and path[3:] in (

@@ -48,7 +48,7 @@ def _is_broken(rule: Schema, node: Node) -> bool:
 
 
 def _is_read(path: FieldPath, names: set[str]) -> bool:
-    """Whether a rule that selects these field names may read the field."""
+    """Returns whether a rule that selects these field names may read the field."""
     return all(isinstance(step, int) or step in names for step in path)
 
 

@@ -84,6 +84,7 @@ def _find_mistakes(
 def _diagnose_as_written(
     manifests: Sequence[Manifest], request: Request, destination: Destination
 ) -> list[Diagnostic]:
+    """Returns the mistakes of a file's manifests without applying the request's options."""
     diagnostics = []
     for manifest in manifests:
         document = manifest.document

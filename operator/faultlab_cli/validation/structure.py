@@ -81,6 +81,7 @@ class StructureCheck:
             self.mistakes.append(mistake)
 
     def visit(self, node: Node) -> None:
+        """Checks the node's value, and then its fields or items."""
         if len(self.mistakes) > MAX_MISTAKES:
             return
         if problem := _value_problem(node):

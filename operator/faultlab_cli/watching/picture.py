@@ -235,6 +235,7 @@ def _last_second(ticks: Sequence[tuple[int, Slice]]) -> list[Slice]:
 
 
 def _throughput_facts(second: Sequence[Slice]) -> Text:
+    """Formats the rate and latency of successful operations, from the counts of the last second."""
     facts = Text(f"{sum(counts.ok for counts in second)}/s", "green")
     answered = [counts for counts in second if counts.p50_ms is not None]
     if answered:

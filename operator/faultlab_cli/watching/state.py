@@ -77,6 +77,7 @@ class LabState:
                 pass
 
     def _put(self, state: System | Load | Fault | Run, at_ms: int) -> None:
+        """Stores an object of the selected namespace, and extends the lanes of a system's members."""
         if self._namespace is not None and not _belongs(state, self._namespace):
             return
         match state:

@@ -51,6 +51,7 @@ class MarkExtractor:
                 yield msgspec.structs.replace(mark, namespace=namespace or None)
 
     def _is_new(self, mark: Mark) -> bool:
+        """Remembers the mark, and returns whether it is not a repeat of one already reported."""
         key = (mark.of, mark.message)
         last_ms = self._reported.pop(key, None)
         self._reported[key] = max(mark.at_ms, last_ms or 0)

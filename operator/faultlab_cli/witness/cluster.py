@@ -43,7 +43,7 @@ def locate(pod: Document, container: str | None = None) -> PodAt:
 
 
 def _meets_other_criteria(pod: Document, selector: Selector) -> bool:
-    """Whether the pod has the label expressions, annotations and phase that the selector asks for."""
+    """Returns whether the pod has the label expressions, annotations and phase that the selector asks for."""
     labels = pod["metadata"].get("labels") or {}
     annotations = pod["metadata"].get("annotations") or {}
     phases = selector.pod_phase_selectors or ("Pending", "Running")
@@ -135,6 +135,10 @@ class Cluster(ExitStack):
         raise AgentError("the lab's operator, whose pod serves as the control, is not running")
 
     async def post(self, node: str, path: str, body: msgspec.Struct, answer: type[T], wait_ms: int = 0) -> T:
+        """Posts a request to the node's agent, and decodes the response as the type `answer`.
+
+        `wait_ms` is how long the agent may work on it. Raises AgentError.
+        """
         client, url = self._client, f"http://127.0.0.1:{self._port(node)}{path}"
         try:
             response = await asyncio.to_thread(

@@ -58,6 +58,7 @@ class Witness:
         self._links: dict[tuple[PodAt, PodAt], asyncio.Task[Verdict]] = {}
 
     async def report(self, now: Callable[[], datetime] = lambda: datetime.now(UTC)) -> Report:
+        """Measures the experiment, and returns its verdict with all findings."""
         experiment, spec = self._experiment, self._spec
         claim = (
             KINDS[experiment.kind].claim(spec)
@@ -189,6 +190,7 @@ class Witness:
         return all_of(verdicts)
 
     async def _measured(self, subject: str, measuring: Awaitable[Result]) -> Verdict:
+        """Awaits a measurement within the concurrency limit, and records it as a finding on `subject`."""
         try:
             async with self._slots:
                 result = await measuring

@@ -302,6 +302,10 @@ def normalized(document: Document) -> Document:
 
 
 def _tidied(value: Any, name: str = "") -> Any:
+    """Drops nulls and empty strings, and turns numbers into strings where Chaos Mesh wants that.
+
+    `name` is the name of the field that has this value.
+    """
     if name in _VERBATIM:
         return value
     if isinstance(value, dict):

@@ -63,6 +63,7 @@ def read_sources(path: str) -> Iterator[Found | Skipped]:
 
 
 def _walk(top: Path) -> Iterator[Path | Skipped]:
+    """Yields the manifest files below a folder, breadth first, and what it skips. Raises CliError."""
     folders, entry_count = [top], 0
     while folders:
         folder = folders.pop(0)

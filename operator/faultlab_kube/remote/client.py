@@ -87,6 +87,8 @@ class ApiServer:
     async def _connect(
         self, http: aiohttp.ClientSession, url: str, protocols: Sequence[str], options: Any
     ) -> aiohttp.ClientWebSocketResponse:
+        """Opens the WebSocket. If the credentials are refused, renews them and tries once more."""
+
         async def attempt() -> aiohttp.ClientWebSocketResponse:
             socket: aiohttp.ClientWebSocketResponse = await http.ws_connect(
                 url,
@@ -172,6 +174,7 @@ async def _converse(
     stdin: AsyncIterator[bytes] | None,
     terminal: Sizes | None,
 ) -> int:
+    """Runs an exec or attach session to its end, and returns the program's exit code."""
     query += [("stdout", "true"), ("stderr", "true") if terminal is None else ("tty", "true")]
     query += [("container", pod.container)] if pod.container else []
     query += [("stdin", "true")] if stdin is not None else []
@@ -287,6 +290,7 @@ async def _lead(
     writer: asyncio.StreamWriter,
     failed: Callable[[str], None],
 ) -> None:
+    """Relays data between a local connection and a port-forward's WebSocket until either side ends."""
     activity = asyncio.Event()
 
     async def to_pod() -> None:

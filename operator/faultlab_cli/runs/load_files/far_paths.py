@@ -57,6 +57,7 @@ def far_paths(texts: Iterable[str], starts: Sequence[Path]) -> FarPaths:
 
 
 def _note_climb(far: FarPaths, way: Path, code_folder: Path) -> None:
+    """Records in `far` the folders to which a path with `..` leads."""
     path = normal(way)
     folder = next(ancestor for ancestor in (path, *path.parents) if os.path.isdir(ancestor))
     if _is_of_the_system(folder):

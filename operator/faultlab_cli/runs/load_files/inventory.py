@@ -109,6 +109,7 @@ class _Listing:
             self._list(self._waiting.popleft())
 
     def _list(self, folder: Path) -> None:
+        """Records the unsent files of one folder, and queues its subfolders."""
         is_full = len(self.files) + len(self._seen) > MOST_NAMES
         paths = [] if is_full else _entries(folder)
         is_incomplete = is_full or len(paths) > MOST_IN_A_FOLDER
@@ -145,7 +146,7 @@ class _Listing:
 
 
 def _is_listed(parcel: Parcel, folder: Path, file: Path) -> bool:
-    """Whether a folder that a path of the code leads to may be listed."""
+    """Returns whether a folder that a path of the code leads to may be listed."""
     return not parcel.is_excluded(folder) and why_not_by_name(folder, file.parent) not in OF_NO_LOAD
 
 

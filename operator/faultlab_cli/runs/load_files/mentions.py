@@ -122,6 +122,7 @@ class _Reader:
         return ast.iter_child_nodes(node)
 
     def _note_access(self, call: ast.Call) -> None:
+        """Records the paths that a call writes to or reads from."""
         name, paths = _name(call.func), filter(None, (_owner(call), *call.args[:1]))
         if name in _WRITES or (name == "open" and _opens_for_writing(call)):
             self._outputs.update(map(self._text, paths))

@@ -53,6 +53,10 @@ class Parcel:
             self._include(pattern)
 
     def _include(self, pattern: str) -> None:
+        """Adds the files that one `--include` pattern matches.
+
+        Raises CliError if there are none, or too many.
+        """
         path = normal(self._cwd / os.path.expanduser(pattern))
         if os.path.isfile(path):
             self.included[path] = path

@@ -186,6 +186,7 @@ class Search:
                 self._import(name, module)
 
     def _import(self, name: str, importer: Path) -> None:
+        """Finds the files that an import of this dotted name in the module `importer` would run."""
         dots = len(name) - len(name.lstrip("."))
         parts = [part for part in name[dots:].split(".") if part]
         if dots:
@@ -291,6 +292,10 @@ class Search:
         return sorted(self._packages) if self._uses(_READS_PACKAGES) else []
 
     def _note_folders(self, name: str, text: str, at: Path) -> None:
+        """Records the folders that a name refers to.
+
+        `text` is the string in the code that the name came from.
+        """
         if UNKNOWN in name:
             return
         nearby = self._folders_called(name, [*self._starts, at])
@@ -331,6 +336,7 @@ class Search:
                 return
 
     def _find_pattern(self, text: str, starts: list[Path]) -> None:
+        """Records the files that a pattern matches, looked up from each of `starts`."""
         pattern = re.sub(f"{UNKNOWN}+", "*", text)
         has_suffix = re.search(r"\.\w+$", pattern) is not None
         hits = []
