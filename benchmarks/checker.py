@@ -24,7 +24,7 @@ from typing import Any
 
 from faultlab.checker import check
 from faultlab.history import read_events, write_events
-from faultlab.history.synthetic import Workload, counter, generate, string
+from faultlab.history.synthetic import Workload, apply_to_counter, apply_to_string, generate
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.outputs import file_argument
 
@@ -38,9 +38,9 @@ HISTORIES: dict[str, tuple[str, Workload]] = {
     "each value once": ("cas-register", TARGET),
     "five values": ("cas-register", Workload(**{**vars(TARGET), "values": 5})),
     "one key": ("cas-register", Workload(**{**vars(TARGET), "operations": 5_000, "keys": 1})),
-    "strings": ("append", Workload(**{**vars(TARGET), "apply": string,
+    "strings": ("append", Workload(**{**vars(TARGET), "apply": apply_to_string,
                                       "weights": {"get": 40, "append": 55, "put": 5}})),
-    "commands": ("kv", Workload(**{**vars(TARGET), "apply": counter,
+    "commands": ("kv", Workload(**{**vars(TARGET), "apply": apply_to_counter,
                                    "weights": {"get": 40, "set": 30, "incr": 20, "del": 10}})),
 }  # fmt: skip
 

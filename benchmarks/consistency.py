@@ -24,12 +24,12 @@ from pathlib import Path
 from faultlab.checker import check
 from faultlab.checker.consistency import CONSISTENCY_MODELS, check_events
 from faultlab.history import read_events, write_events
-from faultlab.history.synthetic import Workload, generate, string
+from faultlab.history.synthetic import Workload, apply_to_string, generate
 from faultlab_cli.outputs import file_argument
 
 HISTORIES = {
     "cas-register": Workload(),
-    "append": Workload(apply=string, weights={"get": 1, "append": 1}),
+    "append": Workload(apply=apply_to_string, weights={"get": 1, "append": 1}),
 }
 MODELS = ["linearizable", *(name for name, model in CONSISTENCY_MODELS.items() if model.check)]
 

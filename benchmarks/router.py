@@ -13,7 +13,7 @@ import time
 from datetime import datetime
 from pathlib import Path
 
-from faultlab.checker.consistency.check import collector_paused
+from faultlab.checker.consistency.check import pause_garbage_collector
 from faultlab.maelstrom.options import Options, numbered
 from faultlab.maelstrom.processes import Processes
 from faultlab.maelstrom.router.journal import MAX_MESSAGES
@@ -39,7 +39,7 @@ while not sys.stdout.flush() and (data := os.read(0, 1 << 16)):
 """A node that sends the next one a message for each that it gets, with as little work as possible."""
 
 
-@collector_paused()  # As in `Run.execute`.
+@pause_garbage_collector()  # As in `Run.execute`.
 def routed_per_cpu_second(nodes: int, in_flight: int, latency_ms: int) -> float:
     options = Options("broadcast", numbered(nodes), latency=latency_ms)
     with Processes([sys.executable, "-c", RELAY, str(nodes), str(in_flight)], options.nodes) as host:

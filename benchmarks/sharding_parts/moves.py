@@ -19,7 +19,7 @@ from faultlab.checker import CheckResult, check
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import NodeSettings, Partitioning, ShardsStatus
 from faultlab.history import read_events
-from faultlab.load.recorder import Recorder
+from faultlab.load.recorder import HistoryRecorder
 from faultlab.load.workloads.contract import Invocation
 from faultlab.systems.sharding.placement.partition import first_map
 
@@ -38,7 +38,7 @@ def measure(seed: int) -> Findings:
     """One run: what counts is the worst of its moves."""
     with tempfile.TemporaryDirectory() as name, StoreCluster(Path(name), NODES, shards=SHARDS) as cluster:
         history = Path(name) / "history.ndjson"
-        recorder = Recorder(history, worker=0, start_ns=time.monotonic_ns(), clock=time.monotonic_ns)
+        recorder = HistoryRecorder(history, worker=0, start_ns=time.monotonic_ns(), clock=time.monotonic_ns)
         load = _Load(cluster, recorder, Random(seed))
         took_s = asyncio.run(load.run())
         recorder.close()
@@ -59,7 +59,7 @@ def _spread(values: Sequence[float]) -> dict[str, float]:
     return {share: ranked[int(len(ranked) * at)] for share, at in (("p50", 0.5), ("p90", 0.9), ("p99", 0.99))}
 
 
-def _verdicts(found: CheckResult, recorder: Recorder, p99_ms: float) -> list[Verdict]:
+def _verdicts(found: CheckResult, recorder: HistoryRecorder, p99_ms: float) -> list[Verdict]:
     summary = f"{found.result}: {found.operations:,} operations, {recorder.totals['info']} of unknown outcome"
     return [
         Verdict("no write is lost or doubled", "valid", summary, found.result == "valid"),
@@ -70,7 +70,7 @@ def _verdicts(found: CheckResult, recorder: Recorder, p99_ms: float) -> list[Ver
 class _Load:
     """Clients that count, each on a connection of its own, and who orders the moves."""
 
-    def __init__(self, cluster: StoreCluster, recorder: Recorder, chance: Random) -> None:
+    def __init__(self, cluster: StoreCluster, recorder: HistoryRecorder, chance: Random) -> None:
         self._cluster = cluster
         self._recorder = recorder
         self._chance = chance

@@ -48,7 +48,7 @@ A new agent looks for active injections in the containers listed under --runtime
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Runs until SIGTERM or SIGINT. Returns 0 after a clean end, 2 if it could not start."""
-    options = _parser().parse_args(arguments)
+    options = _build_parser().parse_args(arguments)
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
     try:
         host, port = split_listen(options.listen)
@@ -159,7 +159,7 @@ async def _serve(
         await runner.cleanup()
 
 
-def _parser() -> argparse.ArgumentParser:
+def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="faultlab-agent",
         description="The node agent: injects faults into pods for as long as their leases are renewed.",

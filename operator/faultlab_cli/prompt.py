@@ -89,7 +89,7 @@ class Store:
             return
         raise CliError(problem)
 
-    def ask(self, words: Sequence[bytes]) -> tuple[Any, str]:
+    def send_command(self, words: Sequence[bytes]) -> tuple[Any, str]:
         """Sends a command. Raises NoReply.
 
         Returns the reply, and a text with the replying member and its term, which is empty if the store omits
@@ -109,7 +109,7 @@ class Store:
         The result is empty for a system that has Redis's commands, or does not list them.
         """
         try:
-            docs, _ = self.ask((b"COMMAND", b"DOCS"))
+            docs, _ = self.send_command((b"COMMAND", b"DOCS"))
         except NoAnswer:
             self.close()
             return {}
@@ -140,8 +140,8 @@ class Store:
         self._held.callback(self._socket.close)
         self._exchange((b"CLIENT", b"META", b"ON"))
 
-    def _failed(self, why: str) -> None:
-        self._failure = why
+    def _failed(self, reason: str) -> None:
+        self._failure = reason
 
     def _exchange(self, words: Sequence[bytes]) -> Any:
         """Sends one command and returns the raw reply. Raises NoReply."""
@@ -257,7 +257,7 @@ def _turn(store: Store, words: Sequence[bytes], console: Console, *, terminal: b
     try:
         if not store.connected:
             _reopen(store, console, terminal=terminal)
-        reply, origin = store.ask(words)
+        reply, origin = store.send_command(words)
     except NoAnswer as error:
         store.close()
         message = f"(no answer) {error}: it may have happened"

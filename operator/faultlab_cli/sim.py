@@ -141,7 +141,7 @@ for _system, _what in {
     )(simulate)
 
 
-def _refuse(context: typer.Context, options: dict[str, str], why: str) -> None:
+def _refuse(context: typer.Context, options: dict[str, str], reason: str) -> None:
     """Raises CliError if one of the options was given, because it would have no effect."""
     given = []
     for name, option in options.items():
@@ -149,4 +149,4 @@ def _refuse(context: typer.Context, options: dict[str, str], why: str) -> None:
         if source is not None and source.name != "DEFAULT":
             given.append(option)
     if given:
-        raise CliError(f"{why}: leave {' and '.join(given)} out")
+        raise CliError(f"{reason}: leave {' and '.join(given)} out")

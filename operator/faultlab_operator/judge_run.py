@@ -16,7 +16,7 @@ from pathlib import Path
 import msgspec
 
 from faultlab.contract.run import VerdictDocument
-from faultlab.history.progress import showing_progress
+from faultlab.history.progress import show_progress
 from faultlab_operator.judge.diagnosis.findings import diagnose
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
@@ -82,7 +82,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     options = parser.parse_args(arguments)
     stream = sys.stdout if options.progress else sys.stderr
     try:
-        with showing_progress(lambda text: print(f"judging: {text}", file=stream, flush=True)):
+        with show_progress(lambda text: print(f"judging: {text}", file=stream, flush=True)):
             verdict = judge_directory(options.directory)
     except (ScenarioError, OSError) as error:
         print(error, file=sys.stderr)

@@ -53,8 +53,8 @@ _BUILT_IN = {
 }
 
 
-def _all_are(status: Document, counts: list[str], wanted: int) -> bool:
-    return "observedGeneration" in status and all(status.get(count, 0) == wanted for count in counts)
+def _all_are(status: Document, counts: list[str], expected: int) -> bool:
+    return "observedGeneration" in status and all(status.get(count, 0) == expected for count in counts)
 
 
 def _is_current(found: Document, condition: Document | None = None) -> bool:

@@ -115,16 +115,18 @@ def _proof(evidence: Any) -> Iterator[str]:
 
 
 def _entry(entry: Mapping[str, Any]) -> str:
-    from faultlab_operator.report.evidence import describe  # Slow to import, and only a failure needs it.
+    from faultlab_operator.report.evidence import (
+        describe_operation,  # Slow to import, and only a failure needs it.
+    )
 
     if {"f", "outcome", "startNs", "process"} <= entry.keys():
         end = "never answered" if entry.get("endNs") is None else f"{entry['endNs'] / 1e9:.3f} s"
         member = f" at {entry['member']}" if entry.get("member") else ""
         key = "" if entry.get("key") is None else f"{entry['key']}: "
         line = f"{entry['startNs'] / 1e9:.3f} s to {end}  client {entry['process']}{member}  "
-        line += key + describe(entry)
+        line += key + describe_operation(entry)
         if newer := entry.get("newer"):
-            line += f", after {describe(newer)} had succeeded"
+            line += f", after {describe_operation(newer)} had succeeded"
         return f"{line}  {entry['error']}" if entry.get("error") else line
     if {"wallTime", "message"} <= entry.keys():
         return f"{entry['wallTime']}  {entry.get('subject') or ''}  {entry['message']}"

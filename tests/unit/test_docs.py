@@ -50,7 +50,7 @@ def test_pages_that_a_members_help_names_exist(
 ) -> None:
     monkeypatch.setenv("COLUMNS", "1000")  # so that no path is wrapped
     with pytest.raises(SystemExit):
-        node._parser().parse_args([program, "--help"])
+        node._build_parser().parse_args([program, "--help"])
     named = re.findall(r"docs/\S+\.md", capsys.readouterr().out)
     assert [page for page in named if not (ROOT / page).exists()] == []
 

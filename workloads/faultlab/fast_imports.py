@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 
 @contextmanager
-def without_collections() -> Iterator[None]:
+def pause_garbage_collection() -> Iterator[None]:
     """Disables the garbage collector within the block, to speed up large imports.
 
     Imports leave little garbage, and looking for it takes a tenth of their time. Objects that exist at the

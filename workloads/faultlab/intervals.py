@@ -20,7 +20,7 @@ class Intervals:
                 self._lasts.append(last)
 
     @classmethod
-    def of(cls, values: Iterable[int]) -> "Intervals":
+    def from_values(cls, values: Iterable[int]) -> "Intervals":
         """Builds the set from values in any order, which may repeat."""
         ordered = sorted(values)
         gaps = [(before, after) for before, after in pairwise(ordered) if after - before > 1]

@@ -23,12 +23,12 @@ from faultlab.command_passwords import find_in_script
 
 PLACEHOLDER: Final = "__MASKED__"
 """Needs no quoting or escaping in a URL, YAML, JSON, CSV, HTML or a shell."""
-SHORTEST_KNOWN: Final = 6
+MIN_KNOWN_LENGTH: Final = 6
 """A shorter value is masked only where its context marks it as a secret.
 
 Elsewhere the same characters are probably something else.
 """
-MOST_KNOWN: Final = 10_000
+MAX_KNOWN_VALUES: Final = 10_000
 """Further values, as from a large table of logins, are masked only where their context marks them."""
 
 Syntax = Literal["python", "prose", "text", "script", "config"]
@@ -51,7 +51,7 @@ _SECRET_WORD: Final = re.compile(
 _SECRET_LAST_WORDS: Final = frozenset(
     {"auth", "bearer", "cookie", "jwt", "masterauth", "pass", "pat", "pw", "pwd", "requirepass", "sshpass"}
 )
-_ABOUT_A_SECRET: Final = frozenset({
+_METADATA_LAST_WORDS: Final = frozenset({
     "algorithm", "audience", "bucket", "bytes", "count", "dir", "directory", "disabled", "enabled",
     "encryption", "endpoint", "env", "expiry", "field", "file", "format", "host", "id", "interval", "issuer",
     "len", "length", "lifetime", "limit", "method", "minutes", "mode", "ms", "name", "namespace", "path",
@@ -103,7 +103,7 @@ _NO_PASSWORDS: Final = frozenset({"", "x", "x-oauth-basic", "api_token"})
 """The dummy passwords that services expect when the user name is a token."""
 _PARAMETER: Final = re.compile(r"""(?:[?#]|&(?:amp;)?)([\w.%-]{1,64}+)=([^\s&#?"'<>\\]++)""")
 _SIGNATURES: Final = re.compile(r"(.*[-_])?(sig|signature)", re.I)
-_SHORTEST_API_KEY: Final = 20
+_MIN_API_KEY_LENGTH: Final = 20
 
 _NAME: Final = r"(?<![\w.-])(?P<name>[\w.-]{1,128}+)"
 _QUOTED: Final = r"""[bfr]?(?P<quote>["'])(?P<value>(?>(?:\\.|(?!(?P=quote)).){0,8192}))(?P=quote)"""
@@ -196,7 +196,7 @@ def is_secret_name(name: str) -> bool:
     True for DB_PASSWORD, api-token and stripeKey; false for PASSWORD_FILE, keys and fencingToken.
     """
     words = [word.lower() for word in _WORD.findall(name)]
-    if not words or words[-1] in _ABOUT_A_SECRET or words[0] in _SWITCHES or name == "PWD":
+    if not words or words[-1] in _METADATA_LAST_WORDS or words[0] in _SWITCHES or name == "PWD":
         return False
     if words[-1] in _SECRET_LAST_WORDS or tuple(words[-2:]) in _PLURALS:
         return True
@@ -208,12 +208,12 @@ def is_secret_name(name: str) -> bool:
     return False
 
 
-def is_about_a_secret(name: str) -> bool:
+def is_secret_metadata_name(name: str) -> bool:
     """Returns whether the name ends in a word for something that accompanies a secret, such as `user` or
     `url`.
     """
     words = _WORD.findall(name)
-    return bool(words) and words[-1].lower() in _ABOUT_A_SECRET
+    return bool(words) and words[-1].lower() in _METADATA_LAST_WORDS
 
 
 def can_be_secret(value: str) -> bool:
@@ -232,10 +232,10 @@ def mask_text(text: str, syntax: Syntax = "text") -> str:
 
 def split_secret(value: str) -> list[str]:
     """Returns the value of a Secret's key, and the parts of it that a program may use by themselves."""
-    return [value, *islice(_parts_of(value), MAX_SECRET_PARTS)]
+    return [value, *islice(_split_into_fields(value), MAX_SECRET_PARTS)]
 
 
-def _parts_of(value: str) -> Iterator[str]:
+def _split_into_fields(value: str) -> Iterator[str]:
     """Yields what code may take out of a value: the strings of JSON, or the fields of `ann:a,bob:b`."""
     try:
         nodes = [json.loads(value)]
@@ -253,7 +253,7 @@ def _parts_of(value: str) -> Iterator[str]:
                 yield from (field.strip().strip("\"'") for field in fields)
 
 
-class Numbering:
+class PlaceholderNumbering:
     """Keeps names distinct that differ only in a secret: the second gets `__MASKED__~2`, and so on.
 
     Secrets are counted separately for each text before them, so that most names need no number.
@@ -278,19 +278,21 @@ class Masker:
     """
 
     def __init__(self, values: Iterable[str] = (), names: Iterable[str] = (), public: str = "") -> None:
-        self.names = frozenset(map(_normal, names))
+        self.names = frozenset(map(_normalize_name, names))
         self._forms: dict[str, set[str]] = {}
         """The encodings of the known values, by their first characters, so that the time to search does not
         grow with their number.
         """
-        for value in list(dict.fromkeys(values))[:MOST_KNOWN]:
+        for value in list(dict.fromkeys(values))[:MAX_KNOWN_VALUES]:
             if value.lower() not in _EVERYDAY_WORDS and value not in public and PLACEHOLDER not in value:
-                for form in _forms_of(value):
-                    self._forms.setdefault(form[:SHORTEST_KNOWN], set()).add(form)
+                for form in _list_encodings(value):
+                    self._forms.setdefault(form[:MIN_KNOWN_LENGTH], set()).add(form)
 
     def is_secret(self, name: str) -> bool:
         """Like `is_secret_name`, with this masker's own names. The name may be a path, as for `--set`."""
-        return _is_secret_name(name) or (bool(self.names) and _normal(name.rpartition(".")[2]) in self.names)
+        return _is_secret_name(name) or (
+            bool(self.names) and _normalize_name(name.rpartition(".")[2]) in self.names
+        )
 
     def is_list_of_secrets(self, name: str) -> bool:
         """Returns whether a list with this name holds secrets.
@@ -312,14 +314,14 @@ class Masker:
 
     def mask(self, text: str, syntax: Syntax = "text", placeholders: Placeholders | None = None) -> str:
         """Returns the text with a placeholder for each secret."""
-        spans = list(self._known_values(text)) if self._forms else []
-        candidates = [*self._in_urls(text), *self._named_values(text, syntax)]
+        spans = list(self._find_known_values(text)) if self._forms else []
+        candidates = [*self._find_in_urls(text), *self._find_named_values(text, syntax)]
         if syntax in ("script", "config"):
             candidates += self._find_in_commands(text)
         for start, end in candidates:
             if self.accept(text[start:end]):
                 spans.append((start, end))
-        return _replaced(text, spans, placeholders)
+        return _replace_spans(text, spans, placeholders)
 
     def accept(self, value: str) -> bool:
         """Returns whether a candidate really is a secret, and not a template or a route.
@@ -354,13 +356,13 @@ class Masker:
     def note(self, value: str) -> None:
         """Called with each secret that its context reveals. Subclasses override it to collect the secrets."""
 
-    def _known_values(self, text: str) -> Iterator[Span]:
+    def _find_known_values(self, text: str) -> Iterator[Span]:
         forms = self._forms
         # With few values, searching for each is faster than a lookup at every position.
         if len(forms) < 100 and not any(map(text.__contains__, forms)):
             return
-        for start in range(len(text) - SHORTEST_KNOWN + 1):
-            for form in forms.get(text[start : start + SHORTEST_KNOWN], ()):
+        for start in range(len(text) - MIN_KNOWN_LENGTH + 1):
+            for form in forms.get(text[start : start + MIN_KNOWN_LENGTH], ()):
                 end = start + len(form)
                 if text.startswith(form, start) and not _is_part_of_a_word(text, start, end):
                     yield start, end
@@ -370,10 +372,10 @@ class Masker:
         for statement in _SQL_PASSWORD.finditer(text):
             yield statement.span(1)
         for file in _WRITTEN_FILE.finditer(text):
-            for start, end in self._named_values(file[2], "config"):
+            for start, end in self._find_named_values(file[2], "config"):
                 yield file.start(2) + start, file.start(2) + end
 
-    def _in_urls(self, text: str) -> Iterator[Span]:
+    def _find_in_urls(self, text: str) -> Iterator[Span]:
         if "@" in text:
             for login in _GO_DSN.finditer(text):
                 yield login.span(1)
@@ -389,29 +391,29 @@ class Masker:
                 yield login.span(2)
         for parameter in _PARAMETER.finditer(text):
             name, value = unquote(parameter[1]), parameter[2]
-            is_api_key = name == "key" and len(value) >= _SHORTEST_API_KEY
+            is_api_key = name == "key" and len(value) >= _MIN_API_KEY_LENGTH
             if is_api_key or _SIGNATURES.fullmatch(name) or self.holds_a_secret(name, value):
                 yield parameter.span(2)
 
-    def _named_values(self, text: str, syntax: Syntax) -> Iterator[Span]:
+    def _find_named_values(self, text: str, syntax: Syntax) -> Iterator[Span]:
         if not self.may_name_a_secret(text):
             return
-        for names, values in _patterns(syntax):
+        for names, values in _compile_patterns(syntax):
             searched_until = 0
             for name_match in names.finditer(text):
                 if name_match.end() < searched_until or not self.is_secret(name_match["name"]):
                     continue
                 if value_match := values.match(text, name_match.end()):
                     searched_until = value_match.end()
-                    value = value_match["value"].removeprefix(_scheme_of(value_match["value"]))
+                    value = value_match["value"].removeprefix(_find_auth_scheme(value_match["value"]))
                     if self.holds_a_secret(name_match["name"], value):
                         yield value_match.end("value") - len(value), value_match.end("value")
         for key in _PRIVATE_KEY.finditer(text):
             yield key.span(1)
         if syntax == "config":
-            yield from self._in_lists_and_blocks(text)
+            yield from self._find_in_lists_and_blocks(text)
 
-    def _in_lists_and_blocks(self, text: str) -> Iterator[Span]:
+    def _find_in_lists_and_blocks(self, text: str) -> Iterator[Span]:
         """Yields the spans of secrets in lists and in YAML's block scalars.
 
         It uses patterns, because the load's image has no YAML parser, and a template or a piece of a file
@@ -435,7 +437,7 @@ class Masker:
         return self.is_secret(name) and not is_fencing_token
 
 
-class Finder(Masker):
+class SecretFinder(Masker):
     """A masker that also collects the secrets it finds, so that another `Masker` can mask them everywhere."""
 
     def __init__(self, names: Iterable[str] = ()) -> None:
@@ -459,14 +461,14 @@ class Finder(Masker):
         return super().hide(value)
 
     def note(self, value: str) -> None:
-        if len(self.values) < MOST_KNOWN and not (self._in_a_file and _PLAIN.fullmatch(value.strip())):
-            long_lines = [line for line in value.splitlines() if len(line) >= _SHORTEST_API_KEY]
+        if len(self.values) < MAX_KNOWN_VALUES and not (self._in_a_file and _PLAIN.fullmatch(value.strip())):
+            long_lines = [line for line in value.splitlines() if len(line) >= _MIN_API_KEY_LENGTH]
             unquoted = value.strip().strip("\"'")  # `kubectl --from-env-file` keeps the quotes.
             parts = (
                 value.strip(),
                 unquoted,
                 unquote(value),
-                value.removeprefix(_scheme_of(value)),
+                value.removeprefix(_find_auth_scheme(value)),
                 *long_lines,
             )
             self.values |= dict.fromkeys(parts)
@@ -476,7 +478,7 @@ _is_secret_name: Final = lru_cache(maxsize=1024)(is_secret_name)
 
 
 @lru_cache
-def _patterns(syntax: Syntax) -> list[tuple[re.Pattern[str], re.Pattern[str]]]:
+def _compile_patterns(syntax: Syntax) -> list[tuple[re.Pattern[str], re.Pattern[str]]]:
     """Returns the pairs of a name's and a value's pattern.
 
     They are compiled on first use, since every command imports this module.
@@ -484,14 +486,14 @@ def _patterns(syntax: Syntax) -> list[tuple[re.Pattern[str], re.Pattern[str]]]:
     return [(re.compile(name, re.M), re.compile(value, re.M)) for name, value in _NAMED_VALUES[syntax]]
 
 
-def _normal(name: str) -> str:
+def _normalize_name(name: str) -> str:
     """Returns one spelling for an option, its setting and its variable: --api-token, api_token,
     LOCUST_API_TOKEN.
     """
     return name.lstrip("-").lower().replace("_", "-").removeprefix("locust-")
 
 
-def _scheme_of(value: str) -> str:
+def _find_auth_scheme(value: str) -> str:
     """Returns the prefix of an Authorization value, such as `Bearer `, or an empty string."""
     match = _SCHEME.match(value)
     return match[0] if match else ""
@@ -521,7 +523,7 @@ def _items_of_block(text: str, key: re.Match[str]) -> Iterator[Span]:
         yield line.start("text") + quotes, line.start("text") + len(value) - quotes
 
 
-def _escaped(value: str) -> set[str]:
+def _list_escaped_forms(value: str) -> set[str]:
     """Returns the value itself, and its escaped forms within a string of JSON, Python or HTML."""
     as_json, data = json.dumps(value)[1:-1], value.encode(errors="replace")
     forms = {value, as_json, as_json.replace("/", "\\/"), json.dumps(value, ensure_ascii=False)[1:-1]}
@@ -530,15 +532,15 @@ def _escaped(value: str) -> set[str]:
     return forms | {html.escape(value)}
 
 
-def _forms_of(value: str) -> set[str]:
+def _list_encodings(value: str) -> set[str]:
     """Returns the forms in which programs may write the value: escaped, URL-encoded or in base64."""
-    if len(value) < SHORTEST_KNOWN:
+    if len(value) < MIN_KNOWN_LENGTH:
         return set()
     data = value.encode(errors="replace")
     # Escape twice, as when an exception's repr contains a JSON response.
     forms: set[str] = set()
-    for escaped in _escaped(value):
-        forms.update(_escaped(escaped))
+    for escaped in _list_escaped_forms(value):
+        forms.update(_list_escaped_forms(escaped))
     forms |= {" ".join(value.split()), quote_plus(data)}
     forms |= {quote(data, safe=safe) for safe in ("", "/", "!#$%&'()*+,/:;=?@[]~")}
     for offset in range(3):
@@ -546,13 +548,13 @@ def _forms_of(value: str) -> set[str]:
         encoded = base64.b64encode(bytes(offset) + data).decode()
         stable_part = encoded[(offset * 4 + 2) // 3 : (offset + len(data)) * 4 // 3]
         forms |= {stable_part, stable_part.replace("+", "-").replace("/", "_"), quote(stable_part, safe="")}
-    return {form for form in forms if len(form) >= SHORTEST_KNOWN}
+    return {form for form in forms if len(form) >= MIN_KNOWN_LENGTH}
 
 
 def _is_part_of_a_word(text: str, start: int, end: int) -> bool:
     """Whether a short word or number only happens to be within a longer one, as `orders` in `borders`."""
     found = text[start:end]
-    if len(found) >= 2 * SHORTEST_KNOWN:
+    if len(found) >= 2 * MIN_KNOWN_LENGTH:
         return False
     neighbours = text[max(0, start - 1) : start], text[end : end + 1]
     if found.isdigit():
@@ -560,7 +562,7 @@ def _is_part_of_a_word(text: str, start: int, end: int) -> bool:
     return found.isalpha() and found.islower() and any(character.islower() for character in neighbours)
 
 
-def _replaced(text: str, spans: list[Span], placeholders: Placeholders | None) -> str:
+def _replace_spans(text: str, spans: list[Span], placeholders: Placeholders | None) -> str:
     """Returns the text with one placeholder for each span, or for each group of spans that overlap."""
     merged: list[Span] = []
     for start, end in sorted(spans):

@@ -23,7 +23,7 @@ class _Finder:
         self._new_paths = new_paths
 
     def find_spec(self, name: str, _path: object = None, _target: object = None, /) -> ModuleSpec | None:
-        new_name = self._new_name(name)
+        new_name = self._resolve_new_name(name)
         if new_name is None:
             return None
         from importlib.util import find_spec
@@ -35,7 +35,7 @@ class _Finder:
         is_package = real.submodule_search_locations is not None
         return ModuleSpec(name, loader, origin=real.origin, is_package=is_package)
 
-    def _new_name(self, name: str) -> str | None:
+    def _resolve_new_name(self, name: str) -> str | None:
         """Returns where the module is now, by the longest earlier path that its name begins with."""
         package = name
         while package:

@@ -48,7 +48,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     It exits with 0 after SIGTERM or SIGINT, 2 for a bad configuration, 65 (EXIT_DATA) if its data is lost or
     damaged, and 1 if it cannot run for another reason.
     """
-    arguments = _parser().parse_args(argv)
+    arguments = _build_parser().parse_args(argv)
     # As PID 1 of its container, a process without a handler would ignore SIGTERM while it is still loading.
     # Ctrl-C during loading, or during the search for a leader, is no error either.
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -56,10 +56,10 @@ def main(argv: Sequence[str] | None = None) -> None:
     try:
         PROGRAMS[arguments.system].run(arguments)
     except MemberError as error:
-        sys.exit(_complain(error, error.exit_code))
+        sys.exit(_report_error(error, error.exit_code))
 
 
-def _parser() -> argparse.ArgumentParser:
+def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="faultlab-node", description="Runs one member of a distributed system, until SIGTERM."
     )
@@ -159,7 +159,7 @@ def _run_hosted(package: str, arguments: argparse.Namespace) -> None:
     run(lambda: HostedMember(system, config, arguments.member, arguments.listen))
 
 
-def _add_keeper_arguments(parser: argparse.ArgumentParser) -> None:
+def _add_failover_agent_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--config",
         type=Path,
@@ -170,7 +170,7 @@ def _add_keeper_arguments(parser: argparse.ArgumentParser) -> None:
     _add_member_arguments(parser)
 
 
-def _run_keeper(arguments: argparse.Namespace) -> None:
+def _run_failover_agent(arguments: argparse.Namespace) -> None:
     config = read_config(arguments.config, GroupConfig, "a ReplicatedStore")
     _require_member(arguments)
     from faultlab.runtime.process import log_to_stderr, run
@@ -213,9 +213,9 @@ def _run_shards(arguments: argparse.Namespace) -> None:
     try:
         run(lambda: ShardMember(config, arguments.member, arguments.listen))
     except (BadState, DamagedLog) as error:
-        sys.exit(_complain(f"{config.data_dir}: {error}", EXIT_DATA))
+        sys.exit(_report_error(f"{config.data_dir}: {error}", EXIT_DATA))
     except RaftError as error:
-        sys.exit(_complain(error, MemberError.exit_code))
+        sys.exit(_report_error(error, MemberError.exit_code))
 
 
 def _require_member(arguments: argparse.Namespace) -> None:
@@ -240,14 +240,14 @@ def _run_raft(arguments: argparse.Namespace) -> None:
         run(lambda: RaftMember(config, arguments.member, arguments.listen))
     except BadState as error:
         message = f"{config.data_dir}: {error}. Restore the directory, or replace the member (--replace)"
-        sys.exit(_complain(message, EXIT_DATA))
+        sys.exit(_report_error(message, EXIT_DATA))
     except (DamagedLog, IdentityRefused) as error:
-        sys.exit(_complain(error, EXIT_DATA))
+        sys.exit(_report_error(error, EXIT_DATA))
     except RaftError as error:
-        sys.exit(_complain(error, MemberError.exit_code))
+        sys.exit(_report_error(error, MemberError.exit_code))
 
 
-def _hosted(summary: str, *, package: str) -> Program:
+def _build_hosted_program(summary: str, *, package: str) -> Program:
     """Builds the subcommand for a protocol whose SYSTEM is in `faultlab.systems.PACKAGE.system`."""
     return Program(
         summary,
@@ -267,9 +267,9 @@ PROGRAMS: Final = {
         add_arguments=_add_raft_arguments,
         run=_run_raft,
     ),
-    **{name: _hosted(summary, package=name) for name, summary in HOSTED.items()},
+    **{name: _build_hosted_program(summary, package=name) for name, summary in HOSTED.items()},
     # Not in HOSTED, because it has no simulation.
-    "guard": _hosted(
+    "guard": _build_hosted_program(
         "what the locks of a LockComparison protect, and who sees when they do not",
         package="locks.critical_section",
     ),
@@ -283,8 +283,8 @@ PROGRAMS: Final = {
     "keeper": Program(
         summary="the keeper of one PostgreSQL server of a ReplicatedStore",
         description="Decides with the other keepers which server leads, and promotes or attaches its own.",
-        add_arguments=_add_keeper_arguments,
-        run=_run_keeper,
+        add_arguments=_add_failover_agent_arguments,
+        run=_run_failover_agent,
     ),
     "lockers": Program(
         summary="clients of one lock of a LockComparison",
@@ -301,7 +301,7 @@ PROGRAMS: Final = {
 }
 
 
-def read_config(path: Path, kind: type[ConfigT], of: str) -> ConfigT:
+def read_config(path: Path, kind: type[ConfigT], system_description: str) -> ConfigT:
     """Decodes the JSON file at `path` as `kind`. Raises ConfigError, which mentions `system_description`."""
     try:
         if path.stat().st_size > _MAX_CONFIG_BYTES:
@@ -310,10 +310,10 @@ def read_config(path: Path, kind: type[ConfigT], of: str) -> ConfigT:
     except OSError as error:
         raise ConfigError(f"cannot read the configuration {path}: {error.strerror}") from error
     except msgspec.MsgspecError as error:
-        raise ConfigError(f"{path} is no configuration of {of}: {error}") from error
+        raise ConfigError(f"{path} is no configuration of {system_description}: {error}") from error
 
 
-def _complain(error: Exception | str, code: int) -> int:
+def _report_error(error: Exception | str, code: int) -> int:
     """Logs the error, or prints it to standard error if logging is not set up. Returns `code` unchanged."""
     if logging.getLogger().hasHandlers():
         logging.getLogger("faultlab").error("%s", error)

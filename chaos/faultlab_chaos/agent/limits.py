@@ -92,7 +92,7 @@ def _name(what: str, value: str) -> None:
         raise RequestRefused(f"{what} has {len(value)} characters: expected 1 to {MAX_NAME_LENGTH}")
 
 
-def check_count(what: str, count: int, most: int) -> None:
+def check_count(what: str, count: int, limit: int) -> None:
     """Raises RequestRefused if `count` exceeds `limit`. `what` names the counted things in the message."""
-    if count > most:
-        raise RequestRefused(f"{count} {what}: at most {most} are accepted at once")
+    if count > limit:
+        raise RequestRefused(f"{count} {what}: at most {limit} are accepted at once")

@@ -58,13 +58,13 @@ class Subject(ContainerFinder):
 
     def clock_offset_s(self) -> float:
         """Asks the process for the time, and returns how far it is ahead. Raises KernelRefused or OSError."""
-        return float(self._ask(b"\n")) - time.time()
+        return float(self._call(b"\n")) - time.time()
 
     def read_error(self) -> int:
         """Makes the process read a file, and returns the errno or 0. Raises KernelRefused or OSError."""
-        return int(self._ask(b"read\n"))
+        return int(self._call(b"read\n"))
 
-    def _ask(self, line: bytes) -> bytes:
+    def _call(self, line: bytes) -> bytes:
         assert self.process.stdin is not None
         assert self.process.stdout is not None
         self.process.stdin.write(line)

@@ -51,7 +51,7 @@ class Connection(Link):
         return self._loop.time()
 
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
-        return self._loop.call_at(when, self._ring, callback)
+        return self._loop.call_at(when, self._on_timer, callback)
 
     def reconnect(self) -> None:
         try:
@@ -109,7 +109,7 @@ class Connection(Link):
             endpoint.error = code
         return endpoint
 
-    def _ring(self, callback: Callable[[], None]) -> None:
+    def _on_timer(self, callback: Callable[[], None]) -> None:
         callback()
         self.step()
 

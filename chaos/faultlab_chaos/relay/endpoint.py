@@ -14,7 +14,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from faultlab_chaos.relay.link import BUFFER, Peer
+from faultlab_chaos.relay.link import BUFFER_BYTES, Peer
 
 _SIOCOUTQNSD: Final = 0x894B
 _NO_LINGER: Final = struct.pack("ii", 1, 0)
@@ -75,7 +75,7 @@ class Endpoint:
     def watch(self) -> None:
         """Registers for reading while the inbox has room, and for writing while the outbox has data."""
         peer = self._peer
-        reading = not peer.ended and len(peer.inbox) < BUFFER
+        reading = not peer.ended and len(peer.inbox) < BUFFER_BYTES
         if reading != self._reading:
             self._reading = reading
             if reading:
@@ -113,7 +113,7 @@ class Endpoint:
     def _read(self) -> None:
         peer = self._peer
         try:
-            data = self.socket.recv(BUFFER)
+            data = self.socket.recv(BUFFER_BYTES)
         except BlockingIOError:
             return
         except OSError as error:

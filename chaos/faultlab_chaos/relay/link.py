@@ -7,7 +7,7 @@ from typing import Final, Protocol, TypeAlias
 from faultlab_chaos.relay.plan import Plan
 from faultlab_chaos.relay.rules import Rules
 
-BUFFER: Final = 64 * 1024
+BUFFER_BYTES: Final = 64 * 1024
 """Nothing more is read into an inbox of this size, and no body is moved into an outbox of this size."""
 MAX_HEAD: Final = 128 * 1024
 """The maximum size of a message's headers."""
@@ -44,7 +44,7 @@ class Peer:
 
     @property
     def full(self) -> bool:
-        return len(self.outbox) >= BUFFER
+        return len(self.outbox) >= BUFFER_BYTES
 
     def take(self, count: int) -> bytes:
         taken, self.inbox = self.inbox[:count], self.inbox[count:]
@@ -126,7 +126,7 @@ class Alarm:
         if self._timer is None or when != self._when:
             self.cancel()
             self._when = when
-            self._timer = self._link.call_at(when, self._ring)
+            self._timer = self._link.call_at(when, self._on_timer)
         return False
 
     def wait_for_delay(self, plan: Plan) -> Steps:
@@ -141,7 +141,7 @@ class Alarm:
             self._timer.cancel()
             self._timer = None
 
-    def _ring(self) -> None:
+    def _on_timer(self) -> None:
         self._timer = None
         if self._callback is not None:
             self._callback()

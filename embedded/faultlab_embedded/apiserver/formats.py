@@ -254,8 +254,8 @@ def _as_object(value: Any, expected: str) -> Object:
     return value
 
 
-def _unrecognized(expected: str, why: str) -> BadRequest:
-    return BadRequest(f"the object provided is unrecognized (must be of type {expected}): {why}")
+def _unrecognized(expected: str, reason: str) -> BadRequest:
+    return BadRequest(f"the object provided is unrecognized (must be of type {expected}): {reason}")
 
 
 @web.middleware

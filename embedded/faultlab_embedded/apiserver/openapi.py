@@ -199,18 +199,24 @@ def _paths(prefix: str, resource: Resource, version: str, schema: str) -> Object
     path_parameters = ["namespace"] if resource.namespaced else []
     body = {"$ref": f"{REFERENCE}{schema}"}
     collection: Object = {
-        "get": _operation(
+        "get": _build_operation(
             "list", gvk, body, ["labelSelector", "fieldSelector", "limit", "continue", "watch"]
         ),
-        "post": _operation("post", gvk, body, ["dryRun", "fieldManager", "fieldValidation"], reads=True),
-        "delete": _operation("deletecollection", gvk, body, ["labelSelector", "fieldSelector", "dryRun"]),
+        "post": _build_operation(
+            "post", gvk, body, ["dryRun", "fieldManager", "fieldValidation"], reads=True
+        ),
+        "delete": _build_operation(
+            "deletecollection", gvk, body, ["labelSelector", "fieldSelector", "dryRun"]
+        ),
         "parameters": [_parameter(name, "path") for name in path_parameters],
     }
     single: Object = {
-        "get": _operation("get", gvk, body, []),
-        "put": _operation("put", gvk, body, ["dryRun", "fieldManager", "fieldValidation"], reads=True),
+        "get": _build_operation("get", gvk, body, []),
+        "put": _build_operation("put", gvk, body, ["dryRun", "fieldManager", "fieldValidation"], reads=True),
         "patch": _patch(gvk, body, custom=resource.custom),
-        "delete": _operation("delete", gvk, body, ["dryRun", "gracePeriodSeconds", "propagationPolicy"]),
+        "delete": _build_operation(
+            "delete", gvk, body, ["dryRun", "gracePeriodSeconds", "propagationPolicy"]
+        ),
         "parameters": [_parameter(name, "path") for name in ("name", *path_parameters)],
     }
     paths: Object = {f"{base}/{resource.plural}": collection, f"{base}/{resource.plural}/{{name}}": single}
@@ -220,7 +226,9 @@ def _paths(prefix: str, resource: Resource, version: str, schema: str) -> Object
     return paths
 
 
-def _operation(action: str, gvk: Object, body: Object, queries: list[str], *, reads: bool = False) -> Object:
+def _build_operation(
+    action: str, gvk: Object, body: Object, queries: list[str], *, reads: bool = False
+) -> Object:
     operation: Object = {
         "parameters": [_parameter(name, "query") for name in queries],
         "responses": {"200": {"description": "OK", "content": {"application/json": {"schema": body}}}},
@@ -237,14 +245,14 @@ def _patch(gvk: Object, body: Object, *, custom: bool) -> Object:
 
     Custom resources must not offer strategic merge patches, since kubectl sends one whenever it is offered.
     """
-    operation = _operation("patch", gvk, body, ["dryRun", "fieldManager", "fieldValidation", "force"])
+    operation = _build_operation("patch", gvk, body, ["dryRun", "fieldManager", "fieldValidation", "force"])
     types = _PATCHES_OF_ALL if custom else (*_PATCHES_OF_ALL, STRATEGIC_MERGE_PATCH)
     patch = {"schema": {"type": "object"}}
     operation["requestBody"] = {"content": dict.fromkeys(types, patch), "required": True}
     return operation
 
 
-def _parameter(name: str, place: str) -> Object:
+def _parameter(name: str, location: str) -> Object:
     kind = {"limit": "integer", "gracePeriodSeconds": "integer", "watch": "boolean", "force": "boolean"}
-    parameter: Object = {"name": name, "in": place, "schema": {"type": kind.get(name, "string")}}
-    return {**parameter, "required": True} if place == "path" else parameter
+    parameter: Object = {"name": name, "in": location, "schema": {"type": kind.get(name, "string")}}
+    return {**parameter, "required": True} if location == "path" else parameter

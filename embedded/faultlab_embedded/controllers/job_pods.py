@@ -99,13 +99,13 @@ def restarts(pod: Object) -> int:
     return sum(status.get("restartCount", 0) for status in _statuses(pod))
 
 
-def _exit_code_match(wanted: Object | None, pod: Object) -> str:
+def _exit_code_match(requirement: Object | None, pod: Object) -> str:
     """Describes the container that matches a rule's onExitCodes, or returns "" if none does."""
     for name, terminated in _terminations(pod):
         code = terminated.get("exitCode")
-        if not wanted or not code or wanted.get("containerName") not in (None, name):
+        if not requirement or not code or requirement.get("containerName") not in (None, name):
             continue
-        if (code in (wanted.get("values") or ())) == (wanted.get("operator") == "In"):
+        if (code in (requirement.get("values") or ())) == (requirement.get("operator") == "In"):
             return f"Container {name} for pod {_full_name(pod)} failed with exit code {code}"
     return ""
 

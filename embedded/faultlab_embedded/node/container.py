@@ -379,8 +379,8 @@ class ContainerRunner:
     async def _verdicts(self, kind: str) -> AsyncIterator[bool]:
         """Yields the results of the container's Startup, Liveness or Readiness probe, if it has one."""
 
-        def on_failure(why: str) -> None:
-            self._warn("Unhealthy", f"{kind} probe failed: {why}")
+        def on_failure(reason: str) -> None:
+            self._warn("Unhealthy", f"{kind} probe failed: {reason}")
 
         if probe := self._container.get(f"{kind.lower()}Probe"):
             # No eager probing after a restart: the recovery time is part of what a fault shows.

@@ -209,9 +209,9 @@ def _layout(schema: Schema) -> str:
     return _MICROSECONDS if schema.get(GO_TYPE) == "v1.MicroTime" else _SECONDS
 
 
-def mismatch(found: str, wanted: str, struct: str, path: str) -> str:
+def mismatch(found: str, expected: str, struct: str, path: str) -> str:
     """Reproduces Go's decoding error for a value of the wrong type."""
-    return f"json: cannot unmarshal {found} into Go struct field {struct}.{path} of type {wanted}"
+    return f"json: cannot unmarshal {found} into Go struct field {struct}.{path} of type {expected}"
 
 
 def json_type(value: Any) -> str:

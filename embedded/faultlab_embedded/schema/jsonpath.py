@@ -85,12 +85,12 @@ def _every(value: Any) -> list[Any]:
     return list(value.values()) if isinstance(value, dict) else []
 
 
-def _filter(path: Callable[[Any], list[Any]], operator: str | None, wanted: Any) -> Step:
+def _filter(path: Callable[[Any], list[Any]], operator: str | None, expected: Any) -> Step:
     def matches(item: Any) -> bool:
         found = path(item)
         if operator is None:
             return bool(found)
-        return bool(found) and (found[0] == wanted) is (operator == "==")
+        return bool(found) and (found[0] == expected) is (operator == "==")
 
     return lambda value: [element for element in value if matches(element)] if isinstance(value, list) else []
 

@@ -95,24 +95,26 @@ def _message(name: str, data: bytes) -> Object:
         field, _, kind = entry.partition(" ")
         kind, omit_empty = kind.removesuffix("?"), kind.endswith("?")
         if not field:
-            result |= _value(kind, value)
+            result |= _decode_value(kind, value)
         elif kind.startswith("[]"):
-            result.setdefault(field, []).append(_value(kind[2:], value))
+            result.setdefault(field, []).append(_decode_value(kind[2:], value))
         elif kind.startswith("{}"):
             pair = dict(_fields(value))
-            result.setdefault(field, {})[pair.get(1, b"").decode()] = _value(kind[2:], pair.get(2, b""))
+            result.setdefault(field, {})[pair.get(1, b"").decode()] = _decode_value(
+                kind[2:], pair.get(2, b"")
+            )
         else:
-            decoded = _value(kind, value)
+            decoded = _decode_value(kind, value)
             if decoded is not None and (decoded or not omit_empty or kind in _NOT_EMPTY):
                 result[field] = decoded
     return result
 
 
-def _value(kind: str, value: Any) -> Any:
+def _decode_value(kind: str, value: Any) -> Any:
     if kind.startswith("@"):
         return _message(kind[1:], value)
     if kind.startswith("[]"):  # a list in a map or list is a message with one field
-        return [_value(kind[2:], element) for _, element in _fields(value)]
+        return [_decode_value(kind[2:], element) for _, element in _fields(value)]
     return _PLAIN[kind](value)
 
 

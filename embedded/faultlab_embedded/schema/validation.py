@@ -180,12 +180,12 @@ _TYPES: dict[str, type | tuple[type, ...]] = {
 }
 
 
-def _has_type(value: Any, wanted: str) -> bool:
+def _has_type(value: Any, expected: str) -> bool:
     if isinstance(value, bool):
-        return wanted == "boolean"
-    if wanted == "integer" and isinstance(value, float):
+        return expected == "boolean"
+    if expected == "integer" and isinstance(value, float):
         return value.is_integer()
-    return isinstance(value, _TYPES[wanted])
+    return isinstance(value, _TYPES[expected])
 
 
 def type_name(value: Any) -> str:
@@ -198,9 +198,9 @@ def type_name(value: Any) -> str:
     return next(name for name, kind in names.items() if isinstance(value, kind))
 
 
-def _wrong_type(path: str, value: Any, wanted: str) -> FieldError:
+def _wrong_type(path: str, value: Any, expected: str) -> FieldError:
     actual = type_name(value)
-    return FieldError.type_invalid(path, actual, f'{path} in body must be of type {wanted}: "{actual}"')
+    return FieldError.type_invalid(path, actual, f'{path} in body must be of type {expected}: "{actual}"')
 
 
 def _join(path: str, name: str) -> str:

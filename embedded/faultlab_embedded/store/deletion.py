@@ -109,7 +109,7 @@ def may_go(meta: Object) -> bool:
     return is_unblocked and not meta.get("deletionGracePeriodSeconds")
 
 
-def grace_seconds(resource: str, obj: Object, asked: int | None) -> int:
+def grace_seconds(resource: str, obj: Object, requested: int | None) -> int:
     """Returns an object's grace period.
 
     Only unfinished pods on a node get one; a negative one counts as 1 s.
@@ -117,7 +117,9 @@ def grace_seconds(resource: str, obj: Object, asked: int | None) -> int:
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     if resource != "pods" or not spec.get("nodeName") or status.get("phase") in ("Succeeded", "Failed"):
         return 0
-    grace = int(asked if asked is not None else spec.get("terminationGracePeriodSeconds", DEFAULT_GRACE_S))
+    grace = int(
+        requested if requested is not None else spec.get("terminationGracePeriodSeconds", DEFAULT_GRACE_S)
+    )
     return grace if grace >= 0 else 1
 
 

@@ -206,9 +206,9 @@ class GatewayTimeout(ApiError):
     reason = "Timeout"
 
     @classmethod
-    def ahead(cls, asked: int, current: int) -> GatewayTimeout:
+    def ahead(cls, requested: int, current: int) -> GatewayTimeout:
         cause = {"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}
-        message = f"Timeout: Too large resource version: {asked}, current: {current}"
+        message = f"Timeout: Too large resource version: {requested}, current: {current}"
         return cls(message, details={"causes": [cause], "retryAfterSeconds": 1})
 
 

@@ -88,7 +88,7 @@ class _Parser:
         operator = self._take()
         if operator not in _OPERATORS:
             raise _Unreadable(f"found '{operator}', expected: {_OPERATORS_SHOWN}")
-        values = self._values() if operator in ("in", "notin") else (self._value(),)
+        values = self._values() if operator in ("in", "notin") else (self._parse_value(),)
         if operator in "<>" and not re.fullmatch(r"[+-]?\d+", values[0]):
             detail = "for 'Gt', 'Lt' operators, the value must be an integer"
             _check([FieldError.invalid("values[0]", values[0], detail)])
@@ -96,7 +96,7 @@ class _Parser:
             _check(names.label_value(f"values[{index}][{key}]", value))
         return Requirement(key, _OPERATORS[operator], values)
 
-    def _value(self) -> str:
+    def _parse_value(self) -> str:
         if self._ahead() in ("", ","):
             return ""
         value = self._take()

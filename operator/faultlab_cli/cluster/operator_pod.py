@@ -14,7 +14,7 @@ from typing import TypeVar
 
 import httpx
 
-from faultlab.contract.observatory import TOKEN_HEADER, page_token
+from faultlab.contract.observatory import TOKEN_HEADER, derive_page_token
 from faultlab_cli.cluster.kube import ApiError, Document, Kube, Unreachable
 from faultlab_cli.cluster.operator_route import PORT as PORT
 from faultlab_cli.cluster.operator_route import PROGRAM as PROGRAM
@@ -181,7 +181,7 @@ class OperatorPod:
         """Returns the page's token, or None if the user may not read the Secret that it derives from."""
         try:
             secret = self._kube.get(f"/api/v1/namespaces/{self.lab_namespace}/secrets/{KEY_SECRET}")
-            return page_token(base64.b64decode(secret["data"]["key"]).decode("ascii").strip())
+            return derive_page_token(base64.b64decode(secret["data"]["key"]).decode("ascii").strip())
         except (CliError, KeyError, ValueError):
             return None
 

@@ -10,7 +10,7 @@ from multiprocessing import Pipe
 from typing import Final
 
 from faultlab.locks import Busy, Hold, Locker, LockError, locker
-from faultlab.locks.lease_renewal import KeptHold
+from faultlab.locks.lease_renewal import LeaseRenewer
 from faultlab_cli.errors import CliError
 from faultlab_cli.lock.supervisor import FORWARDED, Abort, JobResult, Renewed, Signalled, supervise
 
@@ -70,7 +70,7 @@ def run_locked(
 
 def _run_job(
     chosen: Locker,
-    hold: Hold,
+    tenure: Hold,
     command: Sequence[str],
     environment: dict[str, str],
     lease_s: float,
@@ -80,10 +80,10 @@ def _run_job(
     grace_s = min(GRACE_S, lease_s / 5)
     # Threads and signal handlers share the writer without a mutex: a short message is one atomic write.
     reader, writer = Pipe(duplex=False)
-    writer.send(Renewed(hold.valid_until))
-    renewal = KeptHold(
+    writer.send(Renewed(tenure.valid_until))
+    renewal = LeaseRenewer(
         chosen,
-        hold,
+        tenure,
         lease_s,
         lambda reason: writer.send(Abort(reason)),
         notice_s=grace_s,

@@ -8,7 +8,7 @@ from dataclasses import fields, replace
 from typing import Any, Final, NamedTuple
 
 from faultlab.checker.errors import CheckerError
-from faultlab.checker.isolation import level_named
+from faultlab.checker.isolation import get_level
 from faultlab.maelstrom.challenges import CHALLENGES
 from faultlab.maelstrom.errors import OptionError
 from faultlab.maelstrom.options import Options, node_names, numbered, share, validate
@@ -114,7 +114,7 @@ def _read(given: Mapping[str, Any]) -> dict[str, Any]:
         raise OptionError(f"there is no workload {workload!r}; {advice}")
     try:
         for level in changes.get("consistency_models", ()):
-            level_named(level)
+            get_level(level)
     except CheckerError as error:
         raise OptionError(f"--consistency-models: {error}") from None
     return changes

@@ -86,10 +86,10 @@ class Campaign:
             show({"verdict": verdict, "runs": documents}, self._output)
         return EXIT_CODES[verdict]
 
-    def _announce(self, options: Options, seed: int, place: str) -> None:
+    def _announce(self, options: Options, seed: int, position: str) -> None:
         faults = f", with {listed(options.nemesis)}" if options.nemesis else ""
         nodes = counted(len(options.nodes), "node")
-        self._console.print(f"\n{place}{self._job.title}. {nodes}, seed {seed}{faults}.", style="bold")
+        self._console.print(f"\n{position}{self._job.title}. {nodes}, seed {seed}{faults}.", style="bold")
 
     def _execute(self, options: Options, faults: Sequence[Fault] | None, folder: Path) -> Result:
         """Runs the nodes once, judges the run, and writes its files.

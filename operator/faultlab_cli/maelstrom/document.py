@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
 from faultlab import __version__
-from faultlab.contract.lesson import Figure, Lesson, Tone
+from faultlab.contract.lesson import Figure, Summary, Tone
 from faultlab.contract.run import CheckRecord, FaultRecord, OperationCounts, VerdictDocument
 from faultlab.maelstrom.findings import Finding
 from faultlab.maelstrom.judge.general import PROTOCOL
@@ -58,7 +58,7 @@ def _sentence(clause: str, nodes: Sequence[str]) -> str:
     return (clause[0].upper() + clause[1:] if first.isalpha() and first not in nodes else clause) + "."
 
 
-def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Lesson:
+def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Summary:
     decisive = judgement.decisive
     remarks = list(record.remarks)
     for finding in judgement.findings:
@@ -77,7 +77,7 @@ def _lesson(job: Job, record: Record, judgement: Judgement, scene: Scene) -> Les
             causes.append("It may do that until the node writes something new.")
         if error := scene.logged:
             remarks.insert(0, f"At {seconds(error.at_ns)}, {error.node} logged `{error.text}`.")
-    return Lesson(
+    return Summary(
         job.title,
         TONES[judgement.verdict],
         happened,

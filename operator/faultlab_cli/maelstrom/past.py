@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-from faultlab.contract.lesson import Lesson
+from faultlab.contract.lesson import Summary
 from faultlab.contract.run import Verdict
 from faultlab_cli.maelstrom.document import TONES, WORLD
 from faultlab_cli.resources.tables import print_columns
@@ -40,7 +40,7 @@ class _Stored(msgspec.Struct, rename="camel"):
     seed: int
     started_at: datetime
     settings: _Settings
-    lesson: Lesson
+    lesson: Summary
 
 
 class PastTest(msgspec.Struct, rename="camel"):

@@ -102,8 +102,8 @@ def try_here(
     if sys.platform == "win32":
         raise CliError("on Windows a client can be tried only in a cluster: name its scenario")
     from faultlab.load.own_client.process import ClientCode, ClientProcess
-    from faultlab.load.own_client.results import Mistake
-    from faultlab.load.own_client.trial import Trial
+    from faultlab.load.own_client.results import ClientContractError
+    from faultlab.load.own_client.trial import ClientTrial
     from faultlab.load.service.masking import SECRETS
 
     SECRETS.learn_options((), {})  # The shell's variables may have a login.
@@ -119,10 +119,12 @@ def try_here(
                     f"{file} has the methods of the workload {workload}: {', '.join(sorted(process.methods))}"
                 )
                 if members:
-                    Trial(process, members, timeout_s=OPERATION_TIMEOUT_S, limit_s=limit_s).run(workload)
+                    ClientTrial(process, members, timeout_s=OPERATION_TIMEOUT_S, limit_s=limit_s).run(
+                        workload
+                    )
             finally:
                 process.stop()
-    except Mistake as mistake:
+    except ClientContractError as mistake:
         tell(f"The client does not work: {mistake}")
         return False
     tell(

@@ -16,7 +16,7 @@ from rich.text import Text
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.common import FaultEffect, LoadAdjustment
 from faultlab.contract.run import RunEvent
-from faultlab.contract.wording import weighed
+from faultlab.contract.wording import add_missing_weight
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.terminal.in_order import InOrder
@@ -50,7 +50,7 @@ class EventLog:
 
     def add(self, events: Iterable[RunEvent], now_s: float) -> None:
         """Queues these events, and prints those that have waited long enough. Any clock can give `now_s`."""
-        weighed_events = map(weighed, events)
+        weighed_events = map(add_missing_weight, events)
         self._waiting.add((event for event in weighed_events if event.weight in ("alarm", "news")), now_s)
         self._print_ripe(now_s)
 

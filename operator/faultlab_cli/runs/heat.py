@@ -8,7 +8,7 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
-from faultlab.contract.heat import HOTTEST, LEVELS, node_levels
+from faultlab.contract.heat import LEVELS, MAX_LOAD_RATIO, node_levels
 from faultlab.contract.run import HeatMap, HeatMark
 
 BLOCKS: Final = "▁▂▃▄▅▆▇█"
@@ -28,7 +28,7 @@ def print_heat(console: Console, heat: HeatMap) -> None:
     name_width = max((len(row.name) for row in rows), default=0)
     levels = node_levels(heat)
     unit = (
-        f"{HOTTEST} times the mean or more, {BLOCKS[0]} is even"
+        f"{MAX_LOAD_RATIO} times the mean or more, {BLOCKS[0]} is even"
         if levels
         else f"{heat.greatest:,.0f} {heat.unit}"
     )

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, urlsplit
 
-from faultlab.contract.lesson import Lesson, Tone
+from faultlab.contract.lesson import Summary, Tone
 from faultlab.contract.run import VerdictDocument
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.terminal.escaping import escape_controls, single_line
@@ -99,7 +99,7 @@ def _lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
         yield f"| {_text(check.name)} | {RESULTS[check_state(check)]} | {_text(_shortened(check.message))} |"
 
 
-def _remedies(lesson: Lesson) -> Iterator[str]:
+def _remedies(lesson: Summary) -> Iterator[str]:
     if lesson.remedies or lesson.no_remedy:
         yield from ("", f"### {REMEDIES_HEADING}")
     for remedy in lesson.remedies:
@@ -109,7 +109,7 @@ def _remedies(lesson: Lesson) -> Iterator[str]:
         yield from ("", _text(lesson.no_remedy))
 
 
-def _figures(lesson: Lesson) -> Iterator[str]:
+def _figures(lesson: Summary) -> Iterator[str]:
     figures = lesson.figures[:TILES]
     if not figures:
         return

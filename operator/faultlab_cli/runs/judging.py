@@ -4,7 +4,7 @@ from pathlib import Path
 
 import msgspec
 
-from faultlab.history.progress import showing_progress
+from faultlab.history.progress import show_progress
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.artifacts import EXIT_CODES
 from faultlab_cli.runs.last_screen import print_last_screen
@@ -22,7 +22,7 @@ def judge_folder(folder: Path, time_limit_s: float | None, output: Output, *, ve
     errors = PipedConsole(stderr=True)
     try:
         limit_s = check_timeout_s({}, folder) if time_limit_s is None else time_limit_s
-        with showing_progress(errors.print):
+        with show_progress(errors.print):
             verdict = judge_directory(folder, limit_s)
     except ScenarioError as error:
         stale = f"\n{VERDICT_FILE} is still the earlier verdict" if (folder / VERDICT_FILE).exists() else ""

@@ -14,7 +14,7 @@ from xml.etree import ElementTree
 
 import msgspec
 
-from faultlab.contract.lesson import Lesson
+from faultlab.contract.lesson import Summary
 from faultlab.contract.run import SIMULATION, CheckRecord, VerdictDocument
 from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_operator.common.formatting import quantity
@@ -97,7 +97,7 @@ def reasons_not_to_count(verdict: VerdictDocument) -> list[str]:
     return [reason for reason in verdict.reasons if reason not in check_reasons]
 
 
-def _lesson_lines(verdict: VerdictDocument, lesson: Lesson) -> Iterator[str]:
+def _lesson_lines(verdict: VerdictDocument, lesson: Summary) -> Iterator[str]:
     yield f"{verdict.verdict}: {lesson.title}"
     yield lesson.happened
     yield from verdict.reasons

@@ -14,7 +14,7 @@ from typing import Final
 from rich.console import Console
 from rich.text import Text
 
-from faultlab.contract.lesson import Lesson
+from faultlab.contract.lesson import Summary
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.runs.outcome import NextStep, Outcome
@@ -132,7 +132,7 @@ def _describe_left_out(kinds: Counter[str], width: int) -> Text:
     return Text(line, "dim")
 
 
-def _story(verdict: VerdictDocument, lesson: Lesson) -> Iterator[Paragraph]:
+def _story(verdict: VerdictDocument, lesson: Summary) -> Iterator[Paragraph]:
     indent = Text("  ")
     yield Paragraph(Text(), lesson.title, _Priority.TITLE, first_share=0, style="bold")
     if lesson.cause:
@@ -191,7 +191,7 @@ def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
 
 
 def _ending(
-    outcome: Outcome, verdict: VerdictDocument, lesson: Lesson, next_steps: Sequence[NextStep], width: int
+    outcome: Outcome, verdict: VerdictDocument, lesson: Summary, next_steps: Sequence[NextStep], width: int
 ) -> list[Paragraph]:
     """Returns the reasons, the advice and the links. The links are last, or first if Inconclusive."""
     links = [Paragraph(_label("Report"), "", _Priority.REPORT, verbatim=str(outcome.folder / REPORT_FILE))]
@@ -265,7 +265,7 @@ def _remedies(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
         yield Paragraph(_label("Remedy"), remedy, priority, "suggestion", first_share=3)
 
 
-def _advice(outcome: Outcome, lesson: Lesson) -> Iterator[NextStep]:
+def _advice(outcome: Outcome, lesson: Summary) -> Iterator[NextStep]:
     """Yields the steps that follow from a Pass or a Fail."""
     verdict = outcome.verdict
     if verdict.verdict == "Inconclusive":

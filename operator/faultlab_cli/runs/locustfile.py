@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from faultlab.contract.locustfile.files import LIMITS, MOST_UNPACKED_BYTES
-from faultlab.contract.locustfile.left_behind import REASON_WORDS
-from faultlab.contract.locustfile.settings import describe_set_aside
+from faultlab.contract.locustfile.files import LIMITS, MAX_UNPACKED_BYTES
+from faultlab.contract.locustfile.left_behind import REASON_PHRASES
+from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.load_files.inventory import left_behind
@@ -118,10 +118,10 @@ def _read(file: Path, option: str, wanted: str) -> str:
     """Returns the text of a Python file. Raises CliError if it is unreadable, too large, invalid or empty."""
     try:
         with file.open("rb") as stream:
-            data = stream.read(MOST_UNPACKED_BYTES + 1)
+            data = stream.read(MAX_UNPACKED_BYTES + 1)
     except OSError as error:
         raise CliError(f"{option} {file}: {error.strerror}") from error
-    if len(data) > MOST_UNPACKED_BYTES:
+    if len(data) > MAX_UNPACKED_BYTES:
         raise CliError(f"{file} is too large: a load may have {LIMITS}")
     try:
         text = importlib.util.decode_source(data)
@@ -189,7 +189,7 @@ def _report(
         yield f"Sending settings from {', '.join(sources)}: {_listed([*settings.values, *settings.env])}"
     if parcel.not_sent:
         reasons = [
-            f"{parcel.shown(path)} ({REASON_WORDS[reason]})"
+            f"{parcel.shown(path)} ({REASON_PHRASES[reason]})"
             for path, reason in sorted(parcel.not_sent.items())
         ]
         yield f"Not sent: {_listed(reasons)}. If the load needs one, name it with --include FILE"
@@ -199,7 +199,7 @@ def _report(
             "or --secret for a token"
         )
     if settings.set_aside:
-        yield f"Note: {describe_set_aside(settings.set_aside)}"
+        yield f"Note: {describe_ignored_settings(settings.set_aside)}"
 
 
 def _listed(names: Sequence[str]) -> str:

@@ -11,7 +11,7 @@ from rich.panel import Panel
 from rich.table import Table
 from rich.text import Text
 
-from faultlab.contract.lesson import Lesson, Tone
+from faultlab.contract.lesson import Summary, Tone
 from faultlab.contract.run import PartRecord, VerdictDocument
 from faultlab_cli.runs.heat import print_heat
 from faultlab_cli.terminal.fitted_table import fitted_table
@@ -107,14 +107,14 @@ def print_verdict(
         console.print(f"  page     {page}", soft_wrap=True)
 
 
-def badge(verdict: VerdictDocument, lesson: Lesson) -> Text:
+def badge(verdict: VerdictDocument, lesson: Summary) -> Text:
     """Renders the verdict's word in the colour of its summary's tone."""
     colour = COLOURS[lesson.tone]
     text_colour = "black" if colour == "yellow" else "white"
     return Text.assemble((f" {verdict.verdict.upper()} ", f"bold {text_colour} on {colour}"))
 
 
-def _print_lesson(console: Console, verdict: VerdictDocument, lesson: Lesson) -> None:
+def _print_lesson(console: Console, verdict: VerdictDocument, lesson: Summary) -> None:
     colour = COLOURS[lesson.tone]
     lines = Text.assemble(badge(verdict, lesson), "  ", (lesson.title, "bold"))
     lines.append(f"\n\n{lesson.happened}", style=f"bold {colour}")
@@ -159,7 +159,7 @@ def _table(heads: Sequence[str], rows: Sequence[Sequence[str]], width: int) -> T
     return fitted_table([Text(head) for head in heads], [body], width)
 
 
-def _statistics(verdict: VerdictDocument, lesson: Lesson) -> Table:
+def _statistics(verdict: VerdictDocument, lesson: Summary) -> Table:
     table = Table(box=None, show_header=False, padding=(0, 2))
     table.add_column(style="dim")
     table.add_column()

@@ -2,7 +2,7 @@
 
 from rich.text import Text
 
-from faultlab.contract.lesson import Lesson
+from faultlab.contract.lesson import Summary
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_cli.runs.summary import badge
 from faultlab_cli.terminal.escaping import single_line
@@ -12,7 +12,7 @@ from faultlab_operator.judge.lesson.happened import failures, occurred
 from faultlab_operator.judge.steady.catalog import AUDIT
 
 
-def verdict_line(verdict: VerdictDocument, lesson: Lesson, width: int) -> Text:
+def verdict_line(verdict: VerdictDocument, lesson: Summary, width: int) -> Text:
     """Returns the verdict as one line of at most `width` columns.
 
     Numbers are left to the checks' own rows.
@@ -30,7 +30,7 @@ def verdict_line(verdict: VerdictDocument, lesson: Lesson, width: int) -> Text:
     return line
 
 
-def _meaning(verdict: VerdictDocument, lesson: Lesson) -> tuple[str, list[str]]:
+def _meaning(verdict: VerdictDocument, lesson: Summary) -> tuple[str, list[str]]:
     """Returns a sentence without its full stop, and clauses that may follow if there is room."""
     checks = verdict.checks
     match lesson.tone:
@@ -42,7 +42,9 @@ def _meaning(verdict: VerdictDocument, lesson: Lesson) -> tuple[str, list[str]]:
             return "The anomaly was prevented", settings
         case "broken":
             failed = failures(checks)
-            return f"{len(failed)} of {counted(len(checks), 'check')} failed", list(map(_describe, failed))
+            return f"{len(failed)} of {counted(len(checks), 'check')} failed", list(
+                map(_describe_failure, failed)
+            )
         case "unproven":
             undecided = [check.name for check in checks if check.result == "unknown"]
             details = [f"{names(undecided)} could not be decided"] if undecided and not verdict.doubts else []
@@ -51,7 +53,7 @@ def _meaning(verdict: VerdictDocument, lesson: Lesson) -> tuple[str, list[str]]:
             return ("The check passed" if len(checks) == 1 else f"All {len(checks)} checks passed"), []
 
 
-def _describe(failed: CheckRecord) -> str:
+def _describe_failure(failed: CheckRecord) -> str:
     if failed.anomaly:
         return "the expected anomaly did not occur"
     if failed.check == AUDIT.name and failed.damage is not None:

@@ -14,7 +14,7 @@ from pydantic import ValidationError
 from rich.console import Console
 
 from faultlab.contract.run import RunEvent
-from faultlab.history.progress import showing_progress
+from faultlab.history.progress import show_progress
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
 from faultlab_cli.outputs import check_folder
@@ -89,7 +89,7 @@ def simulate_scenario(
         recorder = PrintingRecorder(directory, console)
         try:
             world = SimulatedWorld(scenario, recorder, directory, chosen_seed)
-            with showing_progress(lambda text: console.print(f"judging: {text}")):
+            with show_progress(lambda text: console.print(f"judging: {text}")):
                 virtual_s, progress = asyncio.run(_drive(world))
         finally:
             recorder.close()

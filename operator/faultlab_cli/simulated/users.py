@@ -16,11 +16,11 @@ from greenlet import getcurrent, greenlet
 from faultlab.contract.load import LoadConfig, LoadOffer, LoadStatus
 from faultlab.contract.member import PeerAddress
 from faultlab.load.change_log import ChangeLog
-from faultlab.load.client import Client
+from faultlab.load.client import LoadClient
 from faultlab.load.dialects.contract import Indefinite, NotSent, Reply
-from faultlab.load.plan import times_at, why_ended
+from faultlab.load.plan import describe_met_stop_condition, multiplier_at
 from faultlab.load.recorder import history_path
-from faultlab.load.worker import Worker
+from faultlab.load.worker import StoreWorker
 from faultlab.runtime.resp.encoder import Result
 from faultlab.systems.raft.kv.commands import COMMANDS, prepare
 from faultlab.systems.raft.simulation.world import SimWorld
@@ -42,7 +42,7 @@ class Users:
         self._now = now
         self._hub = getcurrent()
         self._started_at_ns = world.loop.now
-        self._worker = Worker(
+        self._worker = StoreWorker(
             config,
             number=0,
             workers=1,
@@ -82,17 +82,17 @@ class Users:
             return
         at_ms = (loop.now - self._begun_at_ns) / 1e6
         done = sum(worker.recorder.totals.values())
-        self._ended = why_ended(self._config.stop, at_ms, done, worker.pace())
+        self._ended = describe_met_stop_condition(self._config.stop, at_ms, done, worker.pace())
         if self._ended:
-            self._change_log.note("ended", "plan", f"ended {self._ended},")
+            self._change_log.record("ended", "plan", f"ended {self._ended},")
             for event in self._change_log.events():
                 worker.recorder.note(event)
             loop.after(0, greenlet(worker.drain, parent=self._hub).switch)
             return
-        factor = times_at(self._config.shape, at_ms)
+        factor = multiplier_at(self._config.shape, at_ms)
         if factor != self._times and self._base_rate is not None:
             self._times = factor
-            worker.steer(self._base_rate * factor)
+            worker.adjust_rate(self._base_rate * factor)
         loop.after(POLL_INTERVAL_NS, self._follow_plan)
 
     def status(self) -> LoadStatus:
@@ -133,7 +133,7 @@ class Users:
         """Suspends the calling greenlet until something switches back to it, and returns the value passed."""
         return self._hub.switch()
 
-    def _use(self, client: Client) -> None:
+    def _use(self, client: LoadClient) -> None:
         while self._worker.run_one(client) is not None:
             # A closed loop offers the next operation at once; time passes with each request.
             pass

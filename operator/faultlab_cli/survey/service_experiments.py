@@ -51,13 +51,13 @@ class Part(NamedTuple):
     def pods(self) -> int:
         return sum(workload.replicas for workload in self.workloads)
 
-    def some(self, most: int) -> tuple[Document, str]:
+    def some(self, limit: int) -> tuple[Document, str]:
         """Returns a target for all pods, or for `limit` of them if there are more, and a phrase that names
         it.
         """
-        if self.pods <= most:
+        if self.pods <= limit:
             return self.target, self.name
-        return {**self.target, "mode": "fixed", "value": str(most)}, f"{most} of the pods of {self.name}"
+        return {**self.target, "mode": "fixed", "value": str(limit)}, f"{limit} of the pods of {self.name}"
 
     @property
     def one(self) -> Document:
@@ -439,9 +439,9 @@ class Experiments:
         return None
 
 
-def _restarts(most: int) -> Document:
+def _restarts(limit: int) -> Document:
     """Returns a bound on restarts for the whole run, since a liveness probe may outlast the fault."""
-    return {"check": "restarts", "atMost": str(most)}
+    return {"check": "restarts", "atMost": str(limit)}
 
 
 def _holds_state(store: Part) -> bool:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from faultlab.contract.load import MOST_NEW_KEYS
+from faultlab.contract.load import MAX_SEQUENTIAL_KEYS
 from faultlab_cli.survey.documents import Document, Proposal, container_field, fault, scenario
 from faultlab_cli.survey.inventory import Inventory
 from faultlab_cli.survey.replicas import name_of, primary_elsewhere
@@ -15,7 +15,7 @@ from faultlab_operator.systems.existing.resource import MOST_MEMBERS
 _APPENDS: Final = {"mix": {"read": 20, "write": 0, "append": 80}, "keys": {"count": 20}}
 _NEW_KEYS: Final = {
     "mix": {"read": 20, "write": 80},
-    "keys": {"distribution": "sequential", "count": MOST_NEW_KEYS},
+    "keys": {"distribution": "sequential", "count": MAX_SEQUENTIAL_KEYS},
 }
 """Loads that overwrite nothing, so that no later write covers a loss. etcd has no lists to append to."""
 

@@ -95,9 +95,9 @@ def events(lines: Iterable[str]) -> Iterator[tuple[str, Change]]:
 class Feed:
     """Follows the stream in a thread, for callers that must not block. The thread ends with the process."""
 
-    def __init__(self, news: Iterator[News]) -> None:
+    def __init__(self, events: Iterator[News]) -> None:
         self._waiting: queue.Queue[News | BaseException] = queue.Queue(MOST_WAITING)
-        threading.Thread(target=self._run, args=(news,), name="lab's stream", daemon=True).start()
+        threading.Thread(target=self._run, args=(events,), name="lab's stream", daemon=True).start()
 
     def take(self, wait_s: float) -> list[News]:
         """Returns the received events, waiting up to `wait_s` for the first.
@@ -117,9 +117,9 @@ class Feed:
         except queue.Empty:
             return received
 
-    def _run(self, news: Iterator[News]) -> None:
+    def _run(self, events: Iterator[News]) -> None:
         try:
-            for event in news:
+            for event in events:
                 self._waiting.put(event)
         except BaseException as error:
             self._waiting.put(error)

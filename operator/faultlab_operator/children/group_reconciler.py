@@ -7,7 +7,7 @@ from typing import Any, Final
 from pydantic import ValidationError
 
 from faultlab.contract.group import GroupStatus as ReportedStatus
-from faultlab.contract.run import MemberView, who_leads
+from faultlab.contract.run import MemberView, find_leader
 from faultlab_operator.children.apply import REAPPLY_S, ChildrenKeeper, follow_pods
 from faultlab_operator.children.group import (
     Plan,
@@ -139,7 +139,7 @@ class GroupReconciler:
 def _observed(
     group: Group, members: list[Member], views: Mapping[str, MemberView], ready: ConditionValue, now: Any
 ) -> GroupStatus:
-    leader = who_leads(views)
+    leader = find_leader(views)
     return GroupStatus(
         observed_generation=group.metadata.generation,
         conditions=set_condition(

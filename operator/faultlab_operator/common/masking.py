@@ -15,13 +15,13 @@ from faultlab.contract.locustfile.files import BadFiles, Files, pack
 from faultlab.contract.locustfile.masking import (
     LOCUST_SETTINGS,
     describe_placeholders,
+    find_secret_options,
     mask_file,
     mask_source,
-    secret_options,
     variable_for,
 )
 from faultlab.contract.locustfile.settings import CONFIG_FILES, BadSettings, read_settings
-from faultlab.masking import PLACEHOLDER, Finder, Masker, Numbering, can_be_secret
+from faultlab.masking import PLACEHOLDER, Masker, PlaceholderNumbering, SecretFinder, can_be_secret
 
 _WORDS: Final = frozenset({"title", "description", "unpreventable", "preventedBy", "endpoint"})
 _HARMLESS: Final = _WORDS | {"invocation", "alternatives", "annotations"}
@@ -61,7 +61,7 @@ class Secrets:
         names: set[str] = set()
         for locustfile in _locustfiles(document):
             names |= _secret_settings(locustfile, declared)
-        finder = Finder(names)
+        finder = SecretFinder(names)
         has_no_secrets = _masked(finder, document) == document
         self.values = [value for value in finder.values if value]
         self._public = " ".join(_public_names(document))
@@ -164,7 +164,7 @@ def _masked(masker: Masker, node: Any, is_text: bool = False, known: Collection[
 def _masked_expectations(masker: Masker, expectations: list[Any]) -> list[Any]:
     """Masks the expectations, and numbers the secrets in their endpoints as the load does in the history."""
     result: list[Any] = _masked(masker, expectations)
-    numbering = Numbering()
+    numbering = PlaceholderNumbering()
     for before, after in zip(expectations, result, strict=True):
         if isinstance(before, Mapping) and isinstance(before.get("endpoint"), str):
             after["endpoint"] = masker.mask(before["endpoint"], placeholders=numbering.placeholder)
@@ -266,7 +266,7 @@ def _secret_settings(own: Mapping[str, Any], declared: Collection[str] | None) -
     """
     files = _unpacked(own)
     sources = [content.decode(errors="replace") for path, content in files.items() if path.endswith(".py")]
-    in_the_code = secret_options([str(own.get("inline") or ""), *sources])
+    in_the_code = find_secret_options([str(own.get("inline") or ""), *sources])
     if declared is not None or (in_the_code is not None and not own.get("configMap")):
         return {*(in_the_code or ()), *(declared or ())}
     names = {*_texts(own.get("settings"))}

@@ -2,7 +2,7 @@
 
 from typing import Final, Literal
 
-from faultlab.contract.lesson import Figure, Lesson
+from faultlab.contract.lesson import Figure, Summary
 from faultlab.contract.run import CheckRecord, ServiceRecord, VerdictDocument
 from faultlab_operator.common.formatting import milliseconds, number, percent, quantity
 
@@ -21,7 +21,7 @@ def check_state(check: CheckRecord) -> CheckState:
     return "prevented" if check.prevented_by else "shown"
 
 
-def harm_of(figure: Figure, lesson: Lesson) -> Harm:
+def harm_of(figure: Figure, lesson: Summary) -> Harm:
     """Returns how to colour a figure: `broken` (red) for damage in a Fail, `shown` (amber) for other damage.
 
     Returns "" for a figure that shows no damage.
@@ -38,7 +38,7 @@ def recovery(service: ServiceRecord) -> str:
     return quantity(service.recovery_ms, "ms") if service.recovery_ms else "at once"
 
 
-def statistics(verdict: VerdictDocument, lesson: Lesson) -> list[tuple[str, str]]:
+def statistics(verdict: VerdictDocument, lesson: Summary) -> list[tuple[str, str]]:
     """Returns the run's general numbers as (label, text), without unknown ones and those in the summary."""
     if verdict.service is not None:
         return [] if verdict.service.recovered is None else [("recovery", recovery(verdict.service))]

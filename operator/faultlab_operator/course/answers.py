@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from faultlab.course.mechanism import Cell, Lane, Panel, Table, Timeline, Tone, row
-from faultlab.history.operations import UNEQUAL
+from faultlab.history.operations import CAS_MISMATCH
 from faultlab_operator.common.formatting import counted
 from faultlab_operator.course.followed_key import is_of_a_store
 from faultlab_operator.judge.lost_writes import check_durability
@@ -70,7 +70,7 @@ class Answers:
             served = [
                 operation
                 for operation in member_operations
-                if operation.outcome == "ok" or operation.error == UNEQUAL
+                if operation.outcome == "ok" or operation.error == CAS_MISMATCH
             ]
             writes = sum(operation.is_write for operation in served)
             side = Cell(text="cut off", tone="warn") if member in cut_off else Cell()

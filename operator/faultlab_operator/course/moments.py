@@ -8,7 +8,7 @@ from typing import Final
 from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab.course.run import Message
 from faultlab.course.texts import duration
-from faultlab.history.operations import UNEQUAL, Operation
+from faultlab.history.operations import CAS_MISMATCH, Operation
 from faultlab_operator.common.formatting import counted, names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.course.pictures import Pictures
@@ -199,7 +199,7 @@ def _tally(operations: Sequence[Operation], from_ns: int, until_ns: int) -> Iter
         if operation.start < from_ns or operation.completed is None or operation.completed > at_ns:
             continue
         noun = _noun(operation)
-        if operation.outcome == "ok" or operation.error == UNEQUAL:
+        if operation.outcome == "ok" or operation.error == CAS_MISMATCH:
             served.setdefault(operation.last_member or "the system", Counter())[noun] += 1
         else:
             failed[noun] += 1

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from faultlab.contract.own_client import SPEAKS
-from faultlab.contract.run import MemberView, who_leads
+from faultlab.contract.run import MemberView, find_leader
 from faultlab_chaos.contract.wire import Capabilities, Capability
 from faultlab_operator.common.containers import container_names
 from faultlab_operator.core.cache import Object
@@ -118,7 +118,7 @@ def choose_now(
     if fault.status.seed is None:
         fault.status.seed = random.SystemRandom().randrange(2**32)
     views = services.members.statuses(scope.system)
-    leader = who_leads(views)
+    leader = find_leader(views)
     scope = replace(
         scope, leader=leader if leader in scope.members else None, by_traffic=fault.status.by_traffic
     )

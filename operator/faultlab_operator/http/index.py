@@ -9,7 +9,7 @@ from typing import Final
 from aiohttp import web
 from pydantic import ValidationError
 
-from faultlab.contract.run import LiveView, RunSummary, who_leads
+from faultlab.contract.run import LiveView, RunSummary, find_leader
 from faultlab_operator.common.formatting import counted
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.http.live import LiveViews
@@ -103,7 +103,7 @@ class Index:
             if view is not None:
                 masked = await asyncio.shield(self._masked_scenarios.start(scenario))
                 heading = masked.title or scenario.metadata.name
-                leader = who_leads({member.name: member for member in view.members})
+                leader = find_leader({member.name: member for member in view.members})
                 yield Running(view, heading, leader or "", self._locust(scenario))
 
     def _locust(self, scenario: Scenario) -> str:

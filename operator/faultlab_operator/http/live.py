@@ -7,7 +7,7 @@ import msgspec
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import CutEdge, LiveView, MemberView, PhaseRecord, RunEvent
-from faultlab.contract.wording import weighed
+from faultlab.contract.wording import add_missing_weight
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.faults.state import is_wanted, parsed
 from faultlab_operator.runs.record import EVENTS_FILE
@@ -133,6 +133,6 @@ class _Tail:
         complete_bytes = chunk.rfind(b"\n") + 1
         self._offset += complete_bytes
         for line in chunk[:complete_bytes].splitlines():
-            event = weighed(self._decode(line))
+            event = add_missing_weight(self._decode(line))
             if event.weight != "checkpoint":
                 self._events.append(event)

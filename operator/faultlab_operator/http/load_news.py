@@ -12,7 +12,7 @@ from typing import Final
 import msgspec
 from aiohttp import web
 
-from faultlab.contract.load_timeline import LabNews
+from faultlab.contract.load_timeline import LabUpdate
 from faultlab.contract.observatory import Change, Fault, Gone, Lab, Mark, Run, System
 from faultlab_operator.core import Key
 from faultlab_operator.core.keys import key_of
@@ -98,7 +98,7 @@ class LoadNews:
         page = next((change.page for change in relevant if isinstance(change, Lab)), "")
         try:
             if relevant:
-                await self._services.loads.inform(system.namespace, name, LabNews(tuple(relevant), page))
+                await self._services.loads.inform(system.namespace, name, LabUpdate(tuple(relevant), page))
         except MemberUnreachable as error:
             log.debug("%s", error)
             self._next.pop(uid, None)

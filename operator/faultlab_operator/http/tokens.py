@@ -11,7 +11,7 @@ from typing import Final
 
 from aiohttp import web
 
-from faultlab.contract.observatory import TOKEN_HEADER, page_token
+from faultlab.contract.observatory import TOKEN_HEADER, derive_page_token
 
 TICKET_LIFETIME_S: Final = 600
 
@@ -27,7 +27,7 @@ class Tokens:
         self._namespace = namespace
 
     def has_token(self, request: web.Request) -> bool:
-        return self._matches(request.headers.get(TOKEN_HEADER, ""), page_token(self._key()))
+        return self._matches(request.headers.get(TOKEN_HEADER, ""), derive_page_token(self._key()))
 
     def require_token(self, request: web.Request) -> None:
         """Raises HTTPForbidden unless the request has the token, or a 503 until the key is known."""

@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from faultlab.history.operations import READS, UNEQUAL, Operation
+from faultlab.history.operations import CAS_MISMATCH, READS, Operation
 from faultlab.history.table import once_per_run
 from faultlab_operator.common.times import NS_PER_MS
 
@@ -20,7 +20,7 @@ def is_unequal_cas(operation: Operation) -> bool:
 
     A refusal may carry a term too, so the error decides if there is one.
     """
-    was_compared = operation.error == UNEQUAL if operation.error else operation.term is not None
+    was_compared = operation.error == CAS_MISMATCH if operation.error else operation.term is not None
     return operation.f == "cas" and operation.outcome == "fail" and was_compared
 
 

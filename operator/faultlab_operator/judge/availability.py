@@ -12,10 +12,10 @@ from itertools import chain, pairwise
 
 from faultlab.history.operations import Operation
 from faultlab.history.table import (
-    around,
-    between,
+    select_active_between,
+    select_started_between,
 )
-from faultlab.history.totals import Totals, totals
+from faultlab.history.totals import Totals, compute_totals
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
@@ -68,7 +68,9 @@ class Measure:
 
 def due_within(operations: Sequence[Operation], window: Window) -> Iterator[Operation]:
     """Yields the operations that were scheduled to start within the window."""
-    return (op for op in around(operations, window.start_ns, window.end_ns) if window.holds(op.due))
+    return (
+        op for op in select_active_between(operations, window.start_ns, window.end_ns) if window.holds(op.due)
+    )
 
 
 def offered_writes_per_s(operations: Sequence[Operation], window: Window) -> float:
@@ -99,7 +101,7 @@ def resolution_ms(operations: Sequence[Operation], steady: Window) -> float | No
     Each of its two ends can be off by a gap between writes, and a fault that cuts off half of the clients
     doubles these gaps.
     """
-    acknowledged = totals(operations).acknowledged
+    acknowledged = compute_totals(operations).acknowledged
     times = acknowledged[
         bisect_left(acknowledged, steady.start_ns) : bisect_left(acknowledged, steady.end_ns)
     ]
@@ -114,7 +116,7 @@ def failover(operations: Sequence[Operation], injected_ns: int) -> Measure:
     A write's term identifies the leader that proposed it. The old leader has the highest term among the
     writes that succeeded before the fault. Without terms, the leader is the member that acknowledges writes.
     """
-    writes = totals(operations)
+    writes = compute_totals(operations)
     if writes.by_member and not writes.by_term:
         return _failover_by_member(writes.by_member, injected_ns)
     earlier_terms = [term for term, times in writes.by_term.items() if times[0] < injected_ns]
@@ -185,7 +187,7 @@ def longest_write_gap(operations: Sequence[Operation], within: Window) -> Window
 
     The gap is not clipped to the window.
     """
-    writes = totals(operations)
+    writes = compute_totals(operations)
     if writes.first_write_ns is None:
         return None
     low = max(0, bisect_right(writes.acknowledged, within.start_ns) - 1)
@@ -197,7 +199,7 @@ def longest_write_gap(operations: Sequence[Operation], within: Window) -> Window
 
 def write_gaps(operations: Sequence[Operation]) -> Iterator[Window]:
     """Yields the gaps between consecutive successful writes, from the run's first write to its last."""
-    writes = totals(operations)
+    writes = compute_totals(operations)
     return (Window(*gap) for gap in _gaps(writes, writes.acknowledged))
 
 
@@ -210,7 +212,7 @@ def _gaps(writes: Totals, times: Sequence[int]) -> Iterable[tuple[int, int]]:
 
 def invoked_within(operations: Sequence[Operation], window: Window) -> Iterator[Operation]:
     """Yields the operations invoked within the window. `operations` must be ordered by invocation."""
-    return between(operations, window.start_ns, window.end_ns)
+    return select_started_between(operations, window.start_ns, window.end_ns)
 
 
 def too_little_load(

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from faultlab.history.operations import Operation
-from faultlab.history.table import between
-from faultlab.history.totals import totals
+from faultlab.history.table import select_started_between
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.activity import TICK_NS, activity
@@ -53,7 +53,7 @@ def uncovered_sides(
     """
     if not operations:
         return []
-    all_members = frozenset(member for member in totals(operations).members if member is not None)
+    all_members = frozenset(member for member in compute_totals(operations).members if member is not None)
     reasons: list[Reason] = []
     for period in parts:
         partial_sides = [side for side in period.sides if side and side != all_members]
@@ -99,7 +99,9 @@ def _idle_time(
         and _most_idle_ns(operations, side, Window(from_ns, part.end_ns), min_pause_ns) < too_long_ns
     ):
         return None
-    side_operations = (op for op in between(operations, from_ns, part.end_ns) if op.member in side)
+    side_operations = (
+        op for op in select_started_between(operations, from_ns, part.end_ns) if op.member in side
+    )
     pauses = _pauses(side_operations, from_ns, part.end_ns, longest_ns)
     stalls = sorted((stall.start_ns, stall.end_ns) for stall in held_up)
     idle_windows = [

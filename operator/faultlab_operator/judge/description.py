@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 from itertools import chain
 
 from faultlab.contract.run import OperationCounts, VerdictDocument
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import format_time, wall_ns
 from faultlab_operator.judge.decision import Decision
 from faultlab_operator.judge.doubts import NO_REQUEST_AFFECTED
@@ -58,7 +58,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         namespace=record.namespace,
         world=record.world,
         seed=record.seed,
-        operations=OperationCounts(**totals(run.operations).outcomes),
+        operations=OperationCounts(**compute_totals(run.operations).outcomes),
         failover_ms=times["failover"].ms,
         unavailability_ms=times["unavailability"].ms,
         leader_before=elections.leader_before(measured.injected_ns),

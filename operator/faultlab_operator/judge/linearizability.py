@@ -11,7 +11,7 @@ from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation
-from faultlab.history.parallel import usable_cores
+from faultlab.history.parallel import count_usable_cores
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.damage import counted_damage
 
@@ -37,7 +37,7 @@ Its result is `unknown` if it runs out of time or memory.
 
 def faultlab_checker(events: Iterable[Event], model: str, time_limit_s: float) -> CheckResult:
     """Runs the project's own checker on all usable cores."""
-    return check(events, model, time_limit_s=time_limit_s, cores=usable_cores())
+    return check(events, model, time_limit_s=time_limit_s, cores=count_usable_cores())
 
 
 @dataclass
@@ -109,20 +109,20 @@ class HistoryChecks:
         )
 
 
-def _damage(found: CheckResult) -> Damage:
+def _damage(result: CheckResult) -> Damage:
     """Returns a damage of "at least 1", because the search ends at the first key that has no valid order."""
-    left_over = [operation for operation in found.window if operation.index not in found.order]
-    onset_ns = max((operation.start for operation in left_over or found.window), default=None)
-    clause = f"answer fits no order of the operations{f' on key {found.key}' if found.key else ''}"
+    left_over = [operation for operation in result.window if operation.index not in result.order]
+    onset_ns = max((operation.start for operation in left_over or result.window), default=None)
+    clause = f"answer fits no order of the operations{f' on key {result.key}' if result.key else ''}"
     return counted_damage(1, clause, clause, [onset_ns], at_least=True)
 
 
-def _window(found: CheckResult) -> dict[str, Any]:
+def _window(result: CheckResult) -> dict[str, Any]:
     return {
-        "key": found.key,
-        "window": [as_evidence(operation) for operation in found.window[:MAX_EVIDENCE]],
-        "fromStart": found.window_from_start,
-        "longestOrder": list(found.order),
+        "key": result.key,
+        "window": [as_evidence(operation) for operation in result.window[:MAX_EVIDENCE]],
+        "fromStart": result.window_from_start,
+        "longestOrder": list(result.order),
     }
 
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from faultlab.contract.load import Arrival
 from faultlab.history.operations import Operation
-from faultlab.history.table import around
+from faultlab.history.table import select_active_between
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.activity import LATENCY_STEP_NS, Activity, activity
@@ -75,7 +75,7 @@ def calibration_notes(
 def _during(operations: Sequence[Operation], faults: Sequence[Window]) -> Iterator[Operation]:
     """Yields the operations that were due while a fault was active."""
     starts, ends = sorted(fault.start_ns for fault in faults), sorted(fault.end_ns for fault in faults)
-    near = around(operations, starts[0], ends[-1]) if faults else ()
+    near = select_active_between(operations, starts[0], ends[-1]) if faults else ()
     # A fault is active at a time if more faults have started than have ended by then.
     return (op for op in near if bisect_right(starts, due := op.due) != bisect_right(ends, due))
 

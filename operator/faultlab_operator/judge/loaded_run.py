@@ -15,7 +15,7 @@ from faultlab.history.table import (
     OperationList,
     StoredHistory,
 )
-from faultlab.history.totals import Totals, totals
+from faultlab.history.totals import Totals, compute_totals
 from faultlab_operator.common.masking import Secrets
 from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.activity import Activity, activity
@@ -213,7 +213,7 @@ def _stored(path: Path, events: Iterable[Event] | None) -> StoredHistory:
         over_time.add(batch)
 
     stored = StoredHistory(path, count, events)
-    stored.operations.summaries.update({totals: whole, activity: over_time})
+    stored.operations.summaries.update({compute_totals: whole, activity: over_time})
     return stored
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
-from faultlab.history.table import without
+from faultlab.history.table import exclude_operations
 from faultlab_operator.common.times import wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.checks.durability import DurabilityChecks
@@ -95,7 +95,7 @@ def measure(run: RecordedRun) -> Measurements:
         load_changes=changes,
         baseline=steady_window(faults, run.operations, changes, first_system_change_ns(record)),
         gap_ns=first_gap_ns(record, run.history),
-        lasting=without(run.operations, useless_writes),
+        lasting=exclude_operations(run.operations, useless_writes),
         durability=DurabilityChecks(run, [fault.window for fault in faults]),
         elections=_elections(run, under_load),
         own_failover=under_load.failover,

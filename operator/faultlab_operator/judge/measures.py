@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import milliseconds
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge import availability
@@ -125,7 +125,7 @@ def _failover_without_terms(run: Measured, fault: Window) -> Measure:
     if new is None or gap is None:
         return Measure(None, f"nobody took over from {old}")
     length_ms = gap.length_ns / NS_PER_MS
-    if gap.end_ns > max(totals(run.operations).acknowledged[-1:], default=0):
+    if gap.end_ns > max(compute_totals(run.operations).acknowledged[-1:], default=0):
         return Measure(None, f"no write succeeded after {new} took over", longer_than_ms=length_ms)
     return availability.measure_outage(
         gap, f"the longest time without a lasting write until {new} took over from {old}"

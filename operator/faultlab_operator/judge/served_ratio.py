@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from typing import Final
 
-from faultlab.history.operations import UNEQUAL, Operation
-from faultlab.history.totals import totals
+from faultlab.history.operations import CAS_MISMATCH, Operation
+from faultlab.history.totals import compute_totals
 
 NO_CAPACITY: Final = "BUSY"
 """The error code for a request rejected because of overload."""
@@ -16,13 +16,13 @@ def share_served(operations: Sequence[Operation], missed: int = 0) -> float | No
     `missed` is the number of operations that were due but never began. Reads after the last write are not
     part of the load, because they are retried until they succeed.
     """
-    run_totals = totals(operations)
+    run_totals = compute_totals(operations)
     if not any(code.startswith(NO_CAPACITY) for code in run_totals.error_codes):
         return None
     offered, answered, refused = missed, 0, 0
     for operation in operations:
         if run_totals.last_write_ns is None or operation.start <= run_totals.last_write_ns:
             offered += 1
-            answered += operation.outcome == "ok" or operation.error == UNEQUAL
+            answered += operation.outcome == "ok" or operation.error == CAS_MISMATCH
             refused += (operation.error or "").startswith(NO_CAPACITY)
     return answered / offered if refused else None

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from faultlab.contract.run import FaultRecord, PhaseRecord
 from faultlab.history.operations import Operation
-from faultlab.history.table import around
+from faultlab.history.table import select_active_between
 from faultlab_operator.common.formatting import names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.common.workloads import few
@@ -116,7 +116,7 @@ def warm_up_shortfalls(measured: Measurements) -> list[Reason]:
     window = Window(max(0, end - length), end)
     succeeded = sum(
         1
-        for op in around(operations, window.start_ns, window.end_ns)
+        for op in select_active_between(operations, window.start_ns, window.end_ns)
         if op.outcome == "ok" and op.completed is not None and window.holds(op.completed)
     )
     rate = succeeded / window.seconds if window.end_ns > window.start_ns else 0.0

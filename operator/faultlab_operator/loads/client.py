@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
-from faultlab.contract.locustfile.files import LIMITS, MOST_FILES
+from faultlab.contract.locustfile.files import LIMITS, MAX_FILES
 from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
 from faultlab_operator.loads.locustfile import (
     LONGEST_INLINE,
@@ -51,12 +51,12 @@ class Client(Model):
     config_map: ClientConfigMap | None = None
     files: dict[str, Contents] | None = Field(
         default=None,
-        max_length=MOST_FILES,
+        max_length=MAX_FILES,
         description=f"Text files by path, such as modules. With packedFiles: {LIMITS}.",
     )
     packed_files: dict[str, Contents] | None = Field(
         default=None,
-        max_length=MOST_FILES,
+        max_length=MAX_FILES,
         description="Binary and large files by path, each as `gzip < FILE | base64` prints it.",
     )
     path: RelativePath | None = Field(

@@ -4,8 +4,8 @@ from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
-from faultlab.contract.locustfile.files import LIMITS, LONGEST_PATH, MOST_FILES, MOST_SENT_BYTES, Files
-from faultlab.contract.locustfile.left_behind import MOST_PACKED_BYTES
+from faultlab.contract.locustfile.files import LIMITS, MAX_FILES, MAX_PATH_BYTES, MAX_SENT_BYTES, Files
+from faultlab.contract.locustfile.left_behind import MAX_PACKED_BYTES
 from faultlab_operator.resources.base import Model, Rule, worded
 from faultlab_operator.resources.containers import Image, SecretName
 
@@ -31,9 +31,9 @@ FileName = Annotated[
 ]
 RelativePath = Annotated[
     str,
-    worded(r"^[^/\n][^\n]*$", "write a path within the load's folder, such as load/shop.py", LONGEST_PATH),
+    worded(r"^[^/\n][^\n]*$", "write a path within the load's folder, such as load/shop.py", MAX_PATH_BYTES),
 ]
-Contents = Annotated[str, Field(max_length=MOST_SENT_BYTES)]
+Contents = Annotated[str, Field(max_length=MAX_SENT_BYTES)]
 Value = Annotated[str, Field(max_length=LONGEST_VALUE)]
 Requirement = Annotated[
     str,
@@ -80,18 +80,18 @@ class Locustfile(Model):
     config_map: ConfigMapFile | None = None
     files: dict[str, Contents] | None = Field(
         default=None,
-        max_length=MOST_FILES,
+        max_length=MAX_FILES,
         description="Text files by path, such as common/paths.py, data/users.csv or locust.conf. With "
         f"packedFiles: {LIMITS}.",
     )
     packed_files: dict[str, Contents] | None = Field(
         default=None,
-        max_length=MOST_FILES,
+        max_length=MAX_FILES,
         description="Binary and large files by path, each as `gzip < FILE | base64` prints it.",
     )
     left_behind: str | None = Field(
         default=None,
-        max_length=MOST_PACKED_BYTES,
+        max_length=MAX_PACKED_BYTES,
         description="Written by `faultlab run --locustfile`: the names of the files around the Locust file "
         "that were not sent, packed like packedFiles. If the load asks for one, the run is Inconclusive.",
     )
@@ -155,13 +155,13 @@ class Locustfile(Model):
         return self.path or (DEFAULT_KEY if self.config_map is None else self.config_map.key)
 
 
-def _without(field: str, is_default: str, why: str) -> Rule:
+def _without(field: str, is_default: str, reason: str) -> Rule:
     """Returns a rule that refuses `field` beside a locustfile, unless the CEL expression `is_default` is
     true.
 
     The API server fills in defaults before it evaluates rules, so only other values can be refused.
     """
-    return Rule(f"!has(self.locustfile) || ({is_default})", f"{why}: leave {field} out")
+    return Rule(f"!has(self.locustfile) || ({is_default})", f"{reason}: leave {field} out")
 
 
 _OTHER_OPERATIONS: Final = ("cas", "append", "incr", "propose", "delete", "update", "txn")

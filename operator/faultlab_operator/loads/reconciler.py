@@ -9,7 +9,7 @@ from pydantic import ValidationError
 
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import LoadOffer, LoadStatus
-from faultlab.contract.locustfile.settings import describe_set_aside
+from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.ownership import controller_uid, is_terminating
@@ -367,7 +367,7 @@ def _describe(status: LoadStatus) -> str:
     if status.phase == "running" and due is not None and done < KEEPS_UP * due:
         message = f"{message}, with {done:.0f} of the {due:.0f} operations/s that are due"
     if status.set_aside:
-        message = f"{message}; {describe_set_aside(status.set_aside)}"
+        message = f"{message}; {describe_ignored_settings(status.set_aside)}"
     changes = [change.message for change in status.changes if change.by != "machine"]
     return f"{message}; {changes[-1]}" if changes else message
 

@@ -4,7 +4,7 @@ from typing import Annotated, Any, ClassVar, Final, Literal
 
 from pydantic import Field
 
-from faultlab.contract.load import MOST_NEW_KEYS
+from faultlab.contract.load import MAX_SEQUENTIAL_KEYS
 from faultlab.contract.own_client import CLIENT_WORKLOADS, WorkloadName
 from faultlab_operator.loads.client import WITH_A_CLIENT, Client, weights_of
 from faultlab_operator.loads.locustfile import WITH_A_LOCUSTFILE, Locustfile
@@ -151,9 +151,9 @@ class Keys(Model):
             "there are more hot keys than keys: write hotKeys no greater than count",
         ),
         Rule(
-            f"self.distribution != 'sequential' || (self.count >= 1000 && self.count <= {MOST_NEW_KEYS})",
+            f"self.distribution != 'sequential' || (self.count >= 1000 && self.count <= {MAX_SEQUENTIAL_KEYS})",
             "sequential makes a new key with each write, and all are read again in the end: write for how "
-            f"many there is room, from 1000 to {MOST_NEW_KEYS}, for example count: {MOST_NEW_KEYS}",
+            f"many there is room, from 1000 to {MAX_SEQUENTIAL_KEYS}, for example count: {MAX_SEQUENTIAL_KEYS}",
         ),
         Rule(
             f"!has(self.moveEvery) || !self.moveEvery.matches('{cel_pattern()}') || "
@@ -296,8 +296,8 @@ class LoginSecret(Model):
     )
 
 
-MOST_USERS: Final = 2000
-_IS_ENOUGH: Final = f"times * double(self.users) <= {MOST_USERS}.0"
+MAX_USERS: Final = 2000
+_IS_ENOUGH: Final = f"times * double(self.users) <= {MAX_USERS}.0"
 _ENOUGH_USERS: Final = (
     f"(!has(self.shape.spikes) || self.shape.spikes.{_IS_ENOUGH}) && "
     f"(!has(self.shape.waves) || self.shape.waves.{_IS_ENOUGH}) && "
@@ -323,7 +323,7 @@ class LoadTestSpec(Model):
     users: int = Field(
         default=20,
         ge=1,
-        le=MOST_USERS,
+        le=MAX_USERS,
         description="Concurrent clients. User i is pinned to member i modulo their number, so that every "
         "side "
         "of a partition has clients.",
@@ -413,7 +413,7 @@ class LoadTestSpec(Model):
         ),
         Rule(
             f"!has(self.shape) || self.arrival.mode == 'constantRate' || ({_ENOUGH_USERS})",
-            f"the shape would need more than {MOST_USERS} users: write fewer users, or lower times",
+            f"the shape would need more than {MAX_USERS} users: write fewer users, or lower times",
         ),
         *WITH_A_LOCUSTFILE,
         *WITH_TRANSACTIONS,

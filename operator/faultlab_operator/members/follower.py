@@ -233,4 +233,4 @@ async def _wait(event: asyncio.Event, at_most_s: float) -> None:
 
 def _significant_fields(view: MemberView) -> tuple[object, ...]:
     """Returns the fields whose changes are worth a notification; indexes change all the time."""
-    return view.reachable, *(view.status.news() if view.status is not None else ())
+    return view.reachable, *(view.status.urgent_fields() if view.status is not None else ())

@@ -17,7 +17,7 @@ import msgspec
 
 from faultlab.contract.addresses import url_host
 from faultlab.contract.load import LoadOffer, LoadStatus
-from faultlab.contract.load_timeline import LabNews
+from faultlab.contract.load_timeline import LabUpdate
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab_operator.errors import MemberUnreachable, StorageError
 
@@ -170,7 +170,7 @@ class LoadsHub:
         """Tells the load where its members are now; idempotent. Raises MemberUnreachable."""
         await self._post(namespace, name, "addresses", msgspec.json.encode(addresses), token=token)
 
-    async def inform(self, namespace: str, name: str, news: LabNews) -> None:
+    async def inform(self, namespace: str, name: str, news: LabUpdate) -> None:
         """Sends the lab's events to the load, for its page.
 
         Raises MemberUnreachable if the load pod does not accept them, as a pod of an earlier release does

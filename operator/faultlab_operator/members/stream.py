@@ -8,10 +8,10 @@ import msgspec
 
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.member import MemberEvent
-from faultlab.contract.wording import worded
+from faultlab.contract.wording import add_missing_message
 from faultlab_operator.errors import MemberUnreachable
 
-LONGEST_LINE: Final = 256 * 1024
+MAX_LINE_BYTES: Final = 256 * 1024
 """A longer line cannot come from a member, so the connection is dropped."""
 
 SILENCE_S: Final = 15.0
@@ -36,7 +36,7 @@ async def member_events(
             if response.status != 200:
                 raise MemberUnreachable(f"{url} answered {response.status}, expected a stream of events")
             async for data in _data_lines(response.content):
-                yield with_earlier_facts(worded(_decode(data)))
+                yield with_earlier_facts(add_missing_message(_decode(data)))
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError, ValueError) as error:
         raise MemberUnreachable(f"{url}: {error or type(error).__name__}") from error
 
@@ -44,7 +44,7 @@ async def member_events(
 async def _data_lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
     """Yields the `data:` field of each event. A member writes each on a single line."""
     async for line in content:
-        if len(line) > LONGEST_LINE:
-            raise ValueError(f"a line of more than {LONGEST_LINE} bytes")
+        if len(line) > MAX_LINE_BYTES:
+            raise ValueError(f"a line of more than {MAX_LINE_BYTES} bytes")
         if line.startswith(b"data:"):
             yield line[5:].strip()

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import ip_address
 from typing import Final
 
-from faultlab.contract.pod_traffic import FaultTraffic, Met, PodTraffic
+from faultlab.contract.pod_traffic import FaultTraffic, PodTraffic, TrafficKind
 from faultlab.contract.run import FaultRecord
 from faultlab_chaos.contract.address_set import AddressSet
 from faultlab_operator.common.times import NS_PER_S, wall_ns
@@ -70,7 +70,7 @@ class Survey:
         end_s = wall_ns(fault.healed_at) / NS_PER_S if fault.healed_at else self._traces.now_s
         return Span(wall_ns(fault.onset) / NS_PER_S, end_s)
 
-    def _met(self, fault: FaultRecord) -> Met:
+    def _met(self, fault: FaultRecord) -> TrafficKind:
         useful = [stream for stream in self._disturbed(fault) if stream.nature != "chatter"]
         was_measured = self._was_measured(fault)
         if was_measured and self._are_only_a_start_up(useful, self._spans[fault.name]):

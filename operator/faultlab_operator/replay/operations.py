@@ -10,13 +10,13 @@ from typing import Any
 import msgspec
 
 from faultlab.contract.load import percentile
-from faultlab.contract.locks import owner_of
+from faultlab.contract.locks import parse_tenure_owner
 from faultlab.contract.observatory import TICK_MS, Hold, Holds, Slice, Tick
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS
 from faultlab.history.progress import report_progress
 from faultlab.history.reading import read_events
-from faultlab.history.source import DAMAGED
+from faultlab.history.source import DECOMPRESSION_ERRORS
 from faultlab_operator.judge.steady.requests import Requests
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.limits import is_long
@@ -64,7 +64,7 @@ def cached_ticks(
     if not is_long(path):
         return ticks(path, since_ms, load, system, requests)
     file, source = path.with_name(CACHE_FILE), _source(path, since_ms, load, system)
-    with suppress(OSError, msgspec.DecodeError, *DAMAGED):
+    with suppress(OSError, msgspec.DecodeError, *DECOMPRESSION_ERRORS):
         cache = decode_stored(gzip.decompress(file.read_bytes()), _Cache)
         if cache.source == source:
             return cache.ticks
@@ -184,7 +184,7 @@ def _hold(held: dict[tuple[str, str], Hold], event: Event, since_ms: int) -> Non
         # response.
         held.pop(tenure_key, None)
     elif event.type == "ok":
-        client = owner_of(tenure_key[1])[1]
+        client = parse_tenure_owner(tenure_key[1])[1]
         token = value[1] if len(value) > 1 else None
         acquired_ms = since_ms + event.time // _NS_PER_MS
         held[tenure_key] = Hold(event.key, event.member or "", client, token, acquired_ms=acquired_ms)

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab.checker import MODELS
-from faultlab.checker.possible_values import Course, course
-from faultlab.contract.locks import owner_of
+from faultlab.checker.possible_values import ValueTrace, trace_possible_values
+from faultlab.contract.locks import parse_tenure_owner
 from faultlab.contract.observatory import Mark
 from faultlab.contract.proofs import CycleStep, Held, OffendingOperation, Proof, Proofs
 from faultlab.contract.run import CheckRecord
@@ -72,7 +72,7 @@ def proofs_of(checks: Sequence[CheckRecord], since_ms: int) -> Iterator[Proof]:
             yield _gone(check, evidence["gone"], evidence["count"], since_ms)
         if evidence.get("events"):
             why = evidence.get("why") or _REPORTED.get(evidence["events"][0]["type"], _CONTRADICTION)
-            yield Proof(check.name, why, events=tuple(map(_mark, evidence["events"][:MOST_DRAWN])))
+            yield Proof(check.name, why, events=tuple(map(_to_mark, evidence["events"][:MOST_DRAWN])))
 
 
 def _operations(check: CheckRecord, found: Sequence[Mapping[str, Any]], count: int, since_ms: int) -> Proof:
@@ -143,7 +143,7 @@ def _cycle(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof
 def _two_holders(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof:
     holders, bars = found["holders"], []
     for number, tenure in enumerate(holders):
-        pod, client = owner_of(tenure["hold"])
+        pod, client = parse_tenure_owner(tenure["hold"])
         action = "held the lock until its lease ran out" if tenure["expired"] else "held the lock"
         span = _ms(tenure["startNs"], since_ms), _ms(tenure["endNs"], since_ms)
         bars.append(OffendingOperation(number, action, str(client), *span, changes=True, member=pod))
@@ -160,7 +160,9 @@ def _window(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proo
     operations = sorted(map(_operation, found["window"]), key=lambda operation: operation.index)
     model = MODELS.get(_MODELS.get(check.name, check.name))
     possible_values = (
-        course(model, operations, from_start=found.get("fromStart", True)) if model is not None else None
+        trace_possible_values(model, operations, from_start=found.get("fromStart", True))
+        if model is not None
+        else None
     )
     key = found.get("key")
     return Proof(
@@ -174,7 +176,7 @@ def _window(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proo
     )
 
 
-def _why(key: str | None, known: Course | None) -> str:
+def _why(key: str | None, known: ValueTrace | None) -> str:
     key_text = "the key" if key is None else f"the key {key}"
     if known is None:
         return (
@@ -192,7 +194,7 @@ def _why(key: str | None, known: Course | None) -> str:
     )
 
 
-def _held(known: Course, since_ms: int) -> Iterator[Held]:
+def _held(known: ValueTrace, since_ms: int) -> Iterator[Held]:
     for stretch in known.stretches:
         values = tuple(map(_plain, stretch.states))
         yield Held(_ms(stretch.start, since_ms), _ms(stretch.end, since_ms), values)
@@ -294,7 +296,7 @@ def _ms(time_ns: int, since_ms: int) -> float:
     return round(since_ms + time_ns / NS_PER_MS, 3)
 
 
-def _mark(event: Mapping[str, Any]) -> Mark:
+def _to_mark(event: Mapping[str, Any]) -> Mark:
     return Mark(
         unix_ms(event["wallTime"]) or 0,
         event["type"],

@@ -3,10 +3,10 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
-from faultlab.checker.values import in_json
+from faultlab.checker.values import format_json
 from faultlab_operator.common.formatting import counted
 
-LONGEST_TEXT: Final = 24
+MAX_TEXT_LENGTH: Final = 24
 """The most characters of a plain value that are shown."""
 LONGEST: Final = 60
 """The most characters for all elements of a list or a record together."""
@@ -27,9 +27,9 @@ def in_words(value: Any, of: str = "") -> str:
         return f"[{counted(len(value), 'item')}, the last {in_words(value[-1])}]"
     if value is None:
         return "nothing"
-    text = value if isinstance(value, str) else in_json(value)
+    text = value if isinstance(value, str) else format_json(value)
     # Stores keep a list as one text, whose end has the latest items.
-    return text if len(text) <= LONGEST_TEXT else f"…{text[1 - LONGEST_TEXT :]}"
+    return text if len(text) <= MAX_TEXT_LENGTH else f"…{text[1 - MAX_TEXT_LENGTH :]}"
 
 
 def _record(record: Mapping[str, Any], of: str) -> str:
@@ -51,4 +51,4 @@ def _record(record: Mapping[str, Any], of: str) -> str:
 
 def _is_short(value: Any) -> bool:
     """Returns whether a field is short enough to be shown whole."""
-    return value != "" and len(in_json(value)) <= LONGEST_TEXT and not isinstance(value, Mapping)
+    return value != "" and len(format_json(value)) <= MAX_TEXT_LENGTH and not isinstance(value, Mapping)

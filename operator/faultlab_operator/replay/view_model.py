@@ -9,7 +9,7 @@ from pydantic import ValidationError
 
 from faultlab.contract.observatory import REPLICA_FIELDS, Bundle, CheckResult, Edge, Member, Run, System, Tile
 from faultlab.contract.observatory.drawing import Drawing
-from faultlab.contract.run import CutEdge, MemberView, VerdictDocument, who_leads
+from faultlab.contract.run import CutEdge, MemberView, VerdictDocument, find_leader
 from faultlab_operator.common.edges import MAX_LISTED, sources_by_target
 from faultlab_operator.common.formatting import quantity
 from faultlab_operator.common.presentation import check_state
@@ -57,7 +57,7 @@ def system_document(
         namespace=key.namespace,
         name=key.name,
         ready=ready,
-        leader=who_leads(views),
+        leader=find_leader(views),
         term=max(terms, default=None),
         members=tuple(_member(view, places.get(name), workloads.get(name)) for name, view in views.items()),
         message="" if ready else message,

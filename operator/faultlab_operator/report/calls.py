@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 from markupsafe import Markup
 
 from faultlab.contract.http_calls import CallReading, CallsRecord
-from faultlab.history.table import between
+from faultlab.history.table import select_started_between
 from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.report.series import MAX_BUCKETS
@@ -50,7 +50,7 @@ def _columns(calls: CallsRecord, run: RecordedRun, time_axis: TimeAxis) -> Itera
             edges.append(reading)
     for first, last in pairwise(edges):
         start_ns, end_ns = first.time_ns - zero_ns, last.time_ns - zero_ns
-        requests = sum(1 for _ in between(run.operations, start_ns, end_ns))
+        requests = sum(1 for _ in select_started_between(run.operations, start_ns, end_ns))
         seconds = (end_ns - start_ns) / NS_PER_S
         rates = (last.calls - first.calls) / seconds, requests / seconds
         yield _Column(start_ns / NS_PER_S, end_ns / NS_PER_S, *rates)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
-from faultlab.contract.lesson import Lesson
+from faultlab.contract.lesson import Summary
 from faultlab.contract.observatory import Change
 from faultlab.contract.run import VerdictDocument
 from faultlab_operator.common.formatting import duration, milliseconds, number, percent
@@ -50,7 +50,7 @@ class Judged(NamedTuple):
     """The address of the run's own report, relative to the comparison's."""
 
     @property
-    def lesson(self) -> Lesson:
+    def lesson(self) -> Summary:
         return lesson_of(self.verdict)
 
     @property

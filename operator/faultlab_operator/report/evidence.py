@@ -43,7 +43,7 @@ def evidence(found: Any) -> Markup:
     return render("evidence.html", listings=listings) if listings else Markup()
 
 
-def describe(op: Mapping[str, Any]) -> str:
+def describe_operation(op: Mapping[str, Any]) -> str:
     """Describes a serialized operation, such as `read → 17`, `write 17` or `cas 16 → 17 (unknown)`."""
     argument = op.get("value")
     if op["f"] in ("read", "get", "dequeue"):
@@ -68,7 +68,7 @@ def _operations(about: str, operations: Sequence[Mapping[str, Any]]) -> _Listing
             op["process"],
             op.get("member") or "",
             "" if op.get("term") is None else op["term"],
-            describe(op),
+            describe_operation(op),
             op.get("error") or "",
         )
         for op in sorted(operations, key=lambda op: int(op["startNs"]))
@@ -82,7 +82,13 @@ def _gone(writes: Sequence[Mapping[str, Any]], count: int) -> _Listing:
         "their keys show neither them nor a later write."
     )
     rows = [
-        (_at(write["endNs"]), write.get("member") or "", write["key"], describe(write), write["process"])
+        (
+            _at(write["endNs"]),
+            write.get("member") or "",
+            write["key"],
+            describe_operation(write),
+            write["process"],
+        )
         for write in writes
     ]
     heads = ("acknowledged (s)", "by", "key", "operation", "client")
@@ -98,8 +104,8 @@ def _stale(reads: Sequence[Mapping[str, Any]], count: int) -> _Listing:
             _at(read["startNs"]),
             read.get("member") or "",
             read["key"],
-            describe(read),
-            describe(read["newer"]),
+            describe_operation(read),
+            describe_operation(read["newer"]),
             _at(read["newer"]["endNs"]),
             read["newer"].get("member") or "",
         )

@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 from markupsafe import Markup
 
-from faultlab.contract.heat import EVEN, HOTTEST, LEVELS, NODES, node_levels
+from faultlab.contract.heat import EVEN_LOAD_RATIO, LEVELS, MAX_LOAD_RATIO, NODES, node_levels
 from faultlab.contract.run import HeatMap, HeatMark
 from faultlab_operator.common.formatting import seconds
 from faultlab_operator.common.times import NS_PER_S
@@ -56,8 +56,8 @@ def _section(maps: Sequence[tuple[str, HeatMap, TimeAxis]]) -> Markup:
         top=top,
         levels=LEVELS,
         nodes=NODES if any(row.group == NODES for row in heat.rows) else None,
-        even=EVEN,
-        hottest=HOTTEST,
+        even=EVEN_LOAD_RATIO,
+        hottest=MAX_LOAD_RATIO,
         demand_scale=element("svg", *boxes, width=16 * (LEVELS + 1), height=9, aria_hidden="true"),
         has_faults=any(time_axis.bands for _, _, time_axis in maps),
         maps=[(label, heat_map(other, time_axis, top)) for label, other, time_axis in maps],

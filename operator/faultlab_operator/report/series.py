@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.activity import TICK_NS, activity
 
@@ -62,7 +62,7 @@ def bucketed(operations: Sequence[Operation], gone: Iterable[Operation] = ()) ->
     if not operations:
         return Buckets(0.0, ())
     start = operations[0].start // NS_PER_S * NS_PER_S
-    end = totals(operations).end_ns
+    end = compute_totals(operations).end_ns
     width_ms = BUCKET_MS * ((end - start) // (BUCKET_MS * NS_PER_MS * MAX_BUCKETS) + 1)
     width = width_ms * NS_PER_MS
     buckets = tuple(Bucket() for _ in range((end - start) // width + 1))

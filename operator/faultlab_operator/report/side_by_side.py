@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from pydantic import ValidationError
 
-from faultlab.contract.lesson import Lesson
+from faultlab.contract.lesson import Summary
 from faultlab.contract.run import VerdictDocument
 from faultlab_operator.common.formatting import quantity
 from faultlab_operator.common.masking import masked
@@ -71,7 +71,7 @@ def rows_of(columns: Sequence[Mapping[str, str]], missing: str = MISSING) -> lis
     return rows
 
 
-def figure_rows(lessons: Sequence[Lesson]) -> list[Row]:
+def figure_rows(lessons: Sequence[Summary]) -> list[Row]:
     """Returns a row for each figure that any summary has.
 
     Figures are matched by name, as labels may differ.

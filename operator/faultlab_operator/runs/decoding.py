@@ -4,7 +4,7 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from faultlab.history.limits import too_deep
+from faultlab.history.limits import is_too_deep
 
 MAX_DEPTH: Final = 128
 """The nesting limit.
@@ -17,7 +17,7 @@ _Shape = TypeVar("_Shape")
 
 def decode_stored(content: bytes, shape: type[_Shape]) -> _Shape:
     """Decodes JSON into the type `shape`. Raises msgspec.DecodeError, whatever is wrong with the content."""
-    if too_deep(content, MAX_DEPTH):
+    if is_too_deep(content, MAX_DEPTH):
         raise msgspec.DecodeError(f"it is nested deeper than the limit of {MAX_DEPTH} levels")
     try:
         return msgspec.json.decode(content, type=shape)

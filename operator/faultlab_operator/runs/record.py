@@ -18,7 +18,7 @@ from faultlab.contract.own_client import LOG_FILE
 from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent, VerdictDocument
 from faultlab.contract.run_files import CONTAINERS_FILE
-from faultlab.contract.wording import weighed
+from faultlab.contract.wording import add_missing_weight
 from faultlab_operator.common.masking import Secrets
 from faultlab_operator.common.pod_problems import Crash, Unready
 from faultlab_operator.runs.decoding import decode_stored
@@ -353,7 +353,7 @@ def _events(path: Path) -> Iterator[RunEvent]:
         if not line.strip():
             continue
         try:
-            yield with_earlier_facts(weighed(decode_stored(line, RunEvent)))
+            yield with_earlier_facts(add_missing_weight(decode_stored(line, RunEvent)))
         except msgspec.DecodeError as error:
             if number == len(lines):
                 return

@@ -8,7 +8,7 @@ from typing import Final
 
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.resources.duration import Duration
-from faultlab_operator.scenario.load_calibration import MEASURED_S
+from faultlab_operator.scenario.load_calibration import MIN_MEASURED_S
 from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.scenario.nemesis.plan import Scripted, planned_faults
 from faultlab_operator.scenario.resource import MAX_EXTENDED, ScenarioSpec, TimelineEntry
@@ -89,6 +89,6 @@ def _current_rate(spec: ScenarioSpec, seen: Observation) -> float | None:
     rates = [status.offered_per_second or spec.load.arrival.operations_per_second]
     # An active fault lowers the rate of completed operations only for as long as it lasts.
     is_undisturbed = all(fault.over for fault in seen.faults.values())
-    if is_undisturbed and status.pace is not None and status.pace.seconds >= MEASURED_S:
+    if is_undisturbed and status.pace is not None and status.pace.seconds >= MIN_MEASURED_S:
         rates.append(status.pace.operations_per_second)
     return min(filter(None, rates), default=None)

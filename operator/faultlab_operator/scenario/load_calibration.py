@@ -14,7 +14,7 @@ from faultlab_operator.judge.availability import MINIMUM_WRITES_PER_S
 from faultlab_operator.judge.load_calibration import LATE_MS, MET, TOO_LATE
 from faultlab_operator.scenario.resource import ScenarioSpec
 
-MEASURED_S: Final = 2.0
+MIN_MEASURED_S: Final = 2.0
 """How long the load must have been unchanged before it is judged. One bad second means nothing."""
 CATCHING_UP: Final = 1.03
 """Throughput above the offered rate means that a backlog is draining, as after a slow start."""
@@ -48,7 +48,7 @@ def is_below_minimum(spec: ScenarioSpec, status: LoadStatus) -> bool:
         return False
     if status.window.ok < minimum:
         return True
-    if pace is None or pace.seconds < MEASURED_S:
+    if pace is None or pace.seconds < MIN_MEASURED_S:
         return _was_lowered(status)
     return pace.operations_per_second - pace.errors_per_second < minimum
 
@@ -62,7 +62,7 @@ def lacks_baseline(status: LoadStatus, late_ms: float) -> bool:
     pace = status.pace
     if status.offered_per_second is None or status.busy:
         return False
-    if pace is None or pace.seconds < MEASURED_S:
+    if pace is None or pace.seconds < MIN_MEASURED_S:
         return _was_lowered(status)
     return max(pace.p50_ms or 0.0, status.window.p50_ms or 0.0) > late_ms
 
@@ -70,7 +70,7 @@ def lacks_baseline(status: LoadStatus, late_ms: float) -> bool:
 def reduced_rate(spec: ScenarioSpec, status: LoadStatus, late_ms: float = LATE_MS) -> float | None:
     """Returns a lower rate that the machine should sustain. None if it keeps up, or that is not yet known."""
     offered, pace = status.offered_per_second, status.pace
-    if offered is None or pace is None or pace.seconds < MEASURED_S or not pace.operations_per_second:
+    if offered is None or pace is None or pace.seconds < MIN_MEASURED_S or not pace.operations_per_second:
         return None
     completed = pace.operations_per_second
     if (

@@ -49,11 +49,11 @@ def longest_history(settings: Settings) -> int:
     return settings.keep_bytes * 3 // 2
 
 
-def beyond(over: Sequence[StoredRun], bounds: Bounds, now: datetime) -> list[StoredRun]:
+def beyond(finished: Sequence[StoredRun], bounds: Bounds, now: datetime) -> list[StoredRun]:
     """Returns the runs to delete, oldest first: those too old, and those displaced by newer ones."""
     expired: list[StoredRun] = []
     count, size, full = 0, 0, False
-    for run in sorted(over, key=_ended, reverse=True):
+    for run in sorted(finished, key=_ended, reverse=True):
         count, size = count + 1, size + run.size
         full = full or count > bounds.runs or (size > bounds.size and count > 1)
         if full or (now - _ended(run)[0]).total_seconds() > bounds.age_s:

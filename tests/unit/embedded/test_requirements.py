@@ -7,7 +7,7 @@ import pytest
 
 from faultlab.contract.locustfile import variables
 from faultlab.load.service import packages
-from faultlab.load.service.errors import Unusable
+from faultlab.load.service.errors import LocustfileError
 from faultlab_cli.lab_manifests import INSTALLER
 from faultlab_embedded.images import requirements
 from faultlab_embedded.images.cache import Cache
@@ -40,7 +40,7 @@ def test_what_the_node_installs_once_the_load_finds_without_pip(tmp_path, monkey
     assert steps == ["pip install"]
     monkeypatch.setenv(requirements.INSTALLED, str(folder))
     monkeypatch.setattr(packages, "_install", lambda *_: "the package index cannot be reached")
-    (site,) = packages.folders_for(["lab-driver==1.0"], None, tmp_path, "client")
+    (site,) = packages.install_missing(["lab-driver==1.0"], None, tmp_path, "client")
     assert (Path(site) / "lab_driver.py").exists()
 
 
@@ -52,8 +52,8 @@ def test_the_load_reports_why_the_node_could_not_install(tmp_path, monkeypatch):
     assert Cache(tmp_path / "cache").folder_entries() == []
     monkeypatch.setenv(requirements.NOT_INSTALLED, str(refusal.value))
     monkeypatch.setattr(packages, "_install", lambda *_: "the package index cannot be reached")
-    with pytest.raises(Unusable, match=r"client\.requirements: .*from versions: 1\.0"):
-        packages.folders_for(["lab-driver==2.0"], None, tmp_path, "client")
+    with pytest.raises(LocustfileError, match=r"client\.requirements: .*from versions: 1\.0"):
+        packages.install_missing(["lab-driver==2.0"], None, tmp_path, "client")
 
 
 def test_an_index_from_a_secret_wins_and_other_variables_stay_behind():

@@ -12,9 +12,9 @@ def test_every_operation_agrees_with_a_plain_set():
         grown = Intervals()
         for value in one:
             grown.add(value)
-        assert grown.ranges() == Intervals.of(one).ranges()
+        assert grown.ranges() == Intervals.from_values(one).ranges()
         assert (len(grown), bool(grown)) == (len(set(one)), bool(one))
         assert [value for value in range(-7, 32) if value in grown] == sorted(set(one))
-        assert list(grown - Intervals.of(other)) == sorted(set(one) - set(other))
-        assert list(grown | Intervals.of(other)) == sorted(set(one) | set(other))
-        assert list(grown & Intervals.of(other)) == sorted(set(one) & set(other))
+        assert list(grown - Intervals.from_values(other)) == sorted(set(one) - set(other))
+        assert list(grown | Intervals.from_values(other)) == sorted(set(one) | set(other))
+        assert list(grown & Intervals.from_values(other)) == sorted(set(one) & set(other))

@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Final, NamedTuple
 
-from faultlab.contract.shop import FINAL, PRICES, PROGRESS, UNDONE_BY, Books, OrderRow, short
+from faultlab.contract.shop import FINAL, PRICES, PROGRESS, UNDONE_BY, Books, OrderRow, strip_load_prefix
 
 
-class Told(NamedTuple):
+class ReportedState(NamedTuple):
     """An order's state as the shop reported it to the customer.
 
     `refused` means it was not placed, and never will be.
@@ -22,7 +22,7 @@ class Told(NamedTuple):
     state: str
 
 
-class Problem(NamedTuple):
+class AuditProblem(NamedTuple):
     """One violation of an audit rule."""
 
     order: str | None
@@ -33,7 +33,7 @@ class Problem(NamedTuple):
 class Audit:
     """One customer's books, indexed by order."""
 
-    def __init__(self, customer: str, books: Books, told: Sequence[Told] = ()) -> None:
+    def __init__(self, customer: str, books: Books, told: Sequence[ReportedState] = ()) -> None:
         self.customer, self.books, self.told = customer, books, told
         self.orders: Mapping[str, OrderRow] = {row.id: row for row in books.orders}
         self.counts = Counter((entry.order, entry.effect) for entry in books.ledger)
@@ -45,7 +45,7 @@ class Audit:
             row.id: PRICES[row.item] * row.units for row in self.books.orders
         }
 
-    def net(self, order: str, effect: str) -> int:
+    def net_count(self, order: str, effect: str) -> int:
         """Returns how often an effect was applied, minus how often it was compensated.
 
         The result may be negative.
@@ -54,123 +54,144 @@ class Audit:
 
     def owed(self) -> int:
         """Returns the price of what was shipped to the customer, each order counted once."""
-        return sum(price for order, price in self.prices.items() if self.net(order, "shipped") > 0)
+        return sum(price for order, price in self.prices.items() if self.net_count(order, "shipped") > 0)
 
 
-def money_conserved(audit: Audit) -> Iterator[Problem]:
+def check_money_conserved(audit: Audit) -> Iterator[AuditProblem]:
     """Yields a problem unless the customer's balance fell by the price of what was shipped."""
     owed = audit.owed()
     if audit.books.spent != owed:
         mismatched = (
             order
             for order in audit.prices
-            if audit.net(order, "charged") != (audit.net(order, "shipped") > 0)
+            if audit.net_count(order, "charged") != (audit.net_count(order, "shipped") > 0)
         )
-        text = f"{short(audit.customer)} paid ${audit.books.spent:,} for goods worth ${owed:,}"
-        yield Problem(next(mismatched, None), text)
+        text = f"{strip_load_prefix(audit.customer)} paid ${audit.books.spent:,} for goods worth ${owed:,}"
+        yield AuditProblem(next(mismatched, None), text)
 
 
-def stock_conserved(audit: Audit) -> Iterator[Problem]:
+def check_stock_conserved(audit: Audit) -> Iterator[AuditProblem]:
     """Yields the problems unless everything that was taken from stock has been shipped."""
     books = audit.books
     mismatched = [
-        order for order in audit.prices if audit.net(order, "reserved") != audit.net(order, "shipped")
+        order
+        for order in audit.prices
+        if audit.net_count(order, "reserved") != audit.net_count(order, "shipped")
     ]
     for order in mismatched:
-        reserved, parcels = audit.net(order, "reserved"), audit.net(order, "shipped")
-        yield Problem(order, f"{short(order)} has {reserved} reservations and {parcels} parcels")
+        reserved, parcels = audit.net_count(order, "reserved"), audit.net_count(order, "shipped")
+        yield AuditProblem(
+            order, f"{strip_load_prefix(order)} has {reserved} reservations and {parcels} parcels"
+        )
     if not mismatched and books.units_taken != books.units_shipped:
-        yield Problem(
+        yield AuditProblem(
             None, f"{books.units_taken:,} units left the shelves and {books.units_shipped:,} were shipped"
         )
 
 
-def shipped_iff_paid(audit: Audit) -> Iterator[Problem]:
+def check_shipped_iff_paid(audit: Audit) -> Iterator[AuditProblem]:
     """Yields a problem for each order that is shipped and not paid, or paid and not shipped."""
     for order in audit.prices:
-        paid, shipped = audit.net(order, "charged") > 0, audit.net(order, "shipped") > 0
+        paid, shipped = audit.net_count(order, "charged") > 0, audit.net_count(order, "shipped") > 0
         if paid != shipped:
-            yield Problem(
-                order, f"{short(order)} was {'paid and not shipped' if paid else 'shipped and not paid'}"
+            yield AuditProblem(
+                order,
+                f"{strip_load_prefix(order)} was {'paid and not shipped' if paid else 'shipped and not paid'}",
             )
 
 
-def orders_finished(audit: Audit) -> Iterator[Problem]:
+def check_orders_finished(audit: Audit) -> Iterator[AuditProblem]:
     """Yields a problem for each order that has not finished cleanly.
 
     An order must be confirmed and have all three effects, or be rejected or cancelled and have none.
     """
     for order, row in audit.orders.items():
-        effects = [effect for effect in UNDONE_BY if audit.net(order, effect) > 0]
+        effects = [effect for effect in UNDONE_BY if audit.net_count(order, effect) > 0]
         if row.state not in FINAL:
-            yield Problem(order, f"{short(order)} is still {row.state}, and nobody works on it")
+            yield AuditProblem(
+                order, f"{strip_load_prefix(order)} is still {row.state}, and nobody works on it"
+            )
         elif effects != (list(UNDONE_BY) if row.state == "confirmed" else []):
-            yield Problem(
-                order, f"{short(order)} is {row.state}, but {' and '.join(effects) or 'has no effect'}"
+            yield AuditProblem(
+                order,
+                f"{strip_load_prefix(order)} is {row.state}, but {' and '.join(effects) or 'has no effect'}",
             )
 
 
-def effects_have_orders(audit: Audit) -> Iterator[Problem]:
+def check_effects_have_orders(audit: Audit) -> Iterator[AuditProblem]:
     """Yields a problem for each order that a service acted on, although it does not exist."""
     for order in audit.prices:
         if order not in audit.orders:
             effects = ", ".join(effect for order_id, effect in audit.counts if order_id == order)
-            yield Problem(order, f"{short(order)} was {effects}, but the orders service has no such order")
+            yield AuditProblem(
+                order, f"{strip_load_prefix(order)} was {effects}, but the orders service has no such order"
+            )
 
 
-def effects_once(audit: Audit) -> Iterator[Problem]:
+def check_effects_once(audit: Audit) -> Iterator[AuditProblem]:
     """Yields a problem for each effect that was applied more than once."""
     for (order, effect), count in audit.counts.items():
         if count > 1:
-            yield Problem(order, f"{short(order)} was {effect} {'twice' if count == 2 else f'{count} times'}")
+            yield AuditProblem(
+                order,
+                f"{strip_load_prefix(order)} was {effect} {'twice' if count == 2 else f'{count} times'}",
+            )
 
 
-def answers_kept(audit: Audit) -> Iterator[Problem]:
+def check_answers_kept(audit: Audit) -> Iterator[AuditProblem]:
     """Yields a problem for each order that is neither in the state reported to the customer nor in a later
     one.
     """
     for order, reported in dict.fromkeys(audit.told):
         state = audit.orders[order].state if order in audit.orders else "absent"
         if not _can_follow(reported, state):
-            yield Problem(
-                order, f"its customer was told that {short(order)} is {reported}, but it is {state}"
+            yield AuditProblem(
+                order,
+                f"its customer was told that {strip_load_prefix(order)} is {reported}, but it is {state}",
             )
 
 
-def _can_follow(told: str, state: str) -> bool:
-    if told in ("refused", "rejected") or state == "absent":
-        return told in ("refused", "rejected") and state in ("absent", "rejected")
+def _can_follow(reported: str, state: str) -> bool:
+    if reported in ("refused", "rejected") or state == "absent":
+        return reported in ("refused", "rejected") and state in ("absent", "rejected")
     if state == "rejected":
-        return PROGRESS[told] < PROGRESS[state]
-    return PROGRESS[told] <= PROGRESS[state]
+        return PROGRESS[reported] < PROGRESS[state]
+    return PROGRESS[reported] <= PROGRESS[state]
 
 
-def read_models_agree(audit: Audit) -> Iterator[Problem]:
+def check_read_models_agree(audit: Audit) -> Iterator[AuditProblem]:
     """Yields a problem for each order whose final state in a projector differs from the orders service's."""
     for projector, states in audit.books.read_models.items():
         for order, row in audit.orders.items():
             if states.get(order) != row.state:
                 difference = f"shows it as {states[order]}" if order in states else "does not know it"
-                yield Problem(order, f"{short(order)} is {row.state}, but {projector} {difference}")
+                yield AuditProblem(
+                    order, f"{strip_load_prefix(order)} is {row.state}, but {projector} {difference}"
+                )
 
 
-def mails_once(audit: Audit) -> Iterator[Problem]:
+def check_mails_once(audit: Audit) -> Iterator[AuditProblem]:
     """Yields a problem for each confirmation that was mailed more than once."""
     for order, count in audit.books.mails.items():
         if count > 1:
-            yield Problem(order, f"the confirmation of {short(order)} was mailed {count} times")
+            yield AuditProblem(
+                order, f"the confirmation of {strip_load_prefix(order)} was mailed {count} times"
+            )
 
 
-AuditRule = Callable[[Audit], Iterator[Problem]]
+AuditRule = Callable[[Audit], Iterator[AuditProblem]]
 
 BOOKS: Final[Mapping[str, AuditRule]] = {
-    "effectsOnce": effects_once,
-    "effectsHaveOrders": effects_have_orders,
-    "shippedIfPaid": shipped_iff_paid,
-    "moneyConserved": money_conserved,
-    "ordersFinished": orders_finished,
-    "stockConserved": stock_conserved,
-    "answersKept": answers_kept,
+    "effectsOnce": check_effects_once,
+    "effectsHaveOrders": check_effects_have_orders,
+    "shippedIfPaid": check_shipped_iff_paid,
+    "moneyConserved": check_money_conserved,
+    "ordersFinished": check_orders_finished,
+    "stockConserved": check_stock_conserved,
+    "answersKept": check_answers_kept,
 }
 """The invariants of every shop, by the name of the check. The most specific rules come first."""
-READ_MODELS: Final[Mapping[str, AuditRule]] = {"readModelsAgree": read_models_agree, "mailsOnce": mails_once}
+READ_MODELS: Final[Mapping[str, AuditRule]] = {
+    "readModelsAgree": check_read_models_agree,
+    "mailsOnce": check_mails_once,
+}

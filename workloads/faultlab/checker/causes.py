@@ -11,17 +11,17 @@ from collections.abc import Sequence
 
 import msgspec
 
-from faultlab.checker.explain import in_words
+from faultlab.checker.explain import format_operation
 from faultlab.checker.models.base import Model
 from faultlab.history.operations import Operation
 
-_BUDGET = 2_000
-_TIME_S = 1.0
+_MAX_CONFIGURATIONS = 2_000
+_TIME_LIMIT_S = 1.0
 _NOT_HELD = re.compile(r"not[-_ ]?(held|(lock[-_ ]?)?owne[rd])", re.IGNORECASE)
 """Errors by which a lock service refuses a release for certain."""
 
 
-def likely_cause(
+def describe_likely_cause(
     model: Model, window: Sequence[Operation], operations: Sequence[Operation], *, from_start: bool
 ) -> str | None:
     """Describes a failed operation that would make the window linearizable if it had happened; None if none
@@ -33,9 +33,9 @@ def likely_cause(
     for operation in window:
         keys.update(model.keys(operation))
     last_end = max((operation.end for operation in window if operation.end is not None), default=math.inf)
-    deadline = time.monotonic() + _TIME_S
+    deadline = time.monotonic() + _TIME_LIMIT_S
     for suspect in operations:
-        if suspect.outcome != "fail" or suspect.start > last_end or model.reads_only(suspect):
+        if suspect.outcome != "fail" or suspect.start > last_end or model.is_read_only(suspect):
             continue
         if keys.isdisjoint(model.keys(suspect)) or (suspect.f == "cas" and len(window) > 1):
             continue
@@ -45,10 +45,10 @@ def likely_cause(
             continue
         as_unknown = msgspec.structs.replace(suspect, outcome="info", end=None, result=None)
         trial = sorted([*window, as_unknown], key=lambda operation: operation.start)
-        searches = [model.search(trial)] if from_start else model.searches_from_any(trial)
-        if any(search.run(_BUDGET, deadline) for search in searches or ()):
+        searches = [model.search(trial)] if from_start else model.searches_from_any_state(trial)
+        if any(search.run(_MAX_CONFIGURATIONS, deadline) for search in searches or ()):
             return (
-                f"likely cause: {in_words(suspect)} (process {suspect.process}, event {suspect.index}) is "
+                f"likely cause: {format_operation(suspect)} (process {suspect.process}, event {suspect.index}) is "
                 "recorded as fail, which says that it certainly did not happen; write info where it may have"
             )
     return None

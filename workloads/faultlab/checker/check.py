@@ -4,9 +4,9 @@ import time
 from collections.abc import Collection, Iterable, Sequence
 from itertools import chain, islice
 
-from faultlab.checker.causes import likely_cause
+from faultlab.checker.causes import describe_likely_cause
 from faultlab.checker.errors import UnknownModelError
-from faultlab.checker.explain import explain, operations_of
+from faultlab.checker.explain import explain, format_operation_count
 from faultlab.checker.models.append import AppendModel
 from faultlab.checker.models.base import Model, MutexModel, RegisterModel
 from faultlab.checker.models.fenced import FencedMutexModel
@@ -19,11 +19,11 @@ from faultlab.checker.models.write_once import WriteOnceModel
 from faultlab.checker.owners import OwnerAwareMutexModel
 from faultlab.checker.partition import partition
 from faultlab.checker.result import CheckResult, Verdict
-from faultlab.checker.scope import Searched, search_in_memory, search_on_disk
+from faultlab.checker.scope import HistorySearchResult, search_in_memory, search_on_disk
 from faultlab.checker.search.direct import prove_registers
 from faultlab.checker.window import Window, find_window
 from faultlab.contract.locks import CONTENTS, LOST, WAIT
-from faultlab.history.buckets import Groups
+from faultlab.history.buckets import GroupedBuckets
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events, stream_operations
 from faultlab.history.table import StoredHistory
@@ -45,10 +45,10 @@ MODELS: dict[str, Model] = {
 }
 MODELS |= {model.name: model for model in (MixedModel(dict(MODELS)), StaleReadsModel(dict(MODELS)))}
 
-_AROUND_LOCKS = frozenset({"enter", "guarded", WAIT, LOST, CONTENTS})
+_NON_LOCK_OPERATIONS = frozenset({"enter", "guarded", WAIT, LOST, CONTENTS})
 """Operations that the lab's lock clients record besides acquire and release. None of it changes the lock."""
 
-IN_MEMORY = 200_000
+MAX_IN_MEMORY_EVENTS = 200_000
 """A stream of more events is sorted by key on disk."""
 _SECONDS_PER_OPERATION = 0.0005
 _WINDOW_TIME_S = 10.0
@@ -85,19 +85,19 @@ def check(
     implementation = MODELS.get(model)
     if implementation is None:
         raise UnknownModelError(f"there is no model {model!r}; there are {', '.join(sorted(MODELS))}")
-    events = _buffered(events)
+    events = _buffer_if_short(events)
     if isinstance(events, Sequence) and model in ("register", "cas-register", "mixed"):
         proven = prove_registers(events, cas=model != "register")
         if proven and (time_limit_s is None or time.monotonic() - started < time_limit_s):
-            return CheckResult("valid", model, *proven, _ms_since(started), _ordered(*proven))
-    operations = _paired(
-        events, _AROUND_LOCKS if isinstance(implementation, MutexModel | FencedMutexModel) else ()
+            return CheckResult("valid", model, *proven, _ms_since(started), _describe_valid(*proven))
+    operations = _pair_operations(
+        events, _NON_LOCK_OPERATIONS if isinstance(implementation, MutexModel | FencedMutexModel) else ()
     )
-    count = operations.sizes.total() if isinstance(operations, Groups) else len(operations)
+    count = operations.sizes.total() if isinstance(operations, GroupedBuckets) else len(operations)
     if time_limit_s is None:
         time_limit_s = 60 + int(_SECONDS_PER_OPERATION * count)
     deadline = started + time_limit_s
-    if isinstance(operations, Groups):
+    if isinstance(operations, GroupedBuckets):
         searched = search_on_disk(implementation, operations, deadline, memory_limit_mb << 20, cores)
     else:
         searched = search_in_memory(implementation, operations, deadline, memory_limit_mb << 20)
@@ -108,14 +108,14 @@ def check(
 
     where = f"at {finding.name}" + (f" ({_NOT_BY_LINES})" if finding.doubtful else "")
     if finding.kind == "invalid":
-        return _invalid(implementation, searched, count, started, deadline)
+        return _build_invalid_result(implementation, searched, count, started, deadline)
     if finding.kind == "out of memory":
         return result("unknown", f"out of memory: more than {memory_limit_mb} MiB, {where}")
     if finding.kind != "ordered":
         return result("unknown", f"out of time after {round(time_limit_s, 2):g} s, {where}")
     if finding.coarse:
         return result("unknown", _TOO_COARSE.format(", ".join(finding.coarse[:5])))
-    message = _ordered(count, keys)
+    message = _describe_valid(count, keys)
     if release := searched.release:
         message += (
             f", but process {release.process} released a lock that it had not acquired (event "
@@ -124,21 +124,21 @@ def check(
     return result("valid", message)
 
 
-def _ordered(count: int, keys: int) -> str:
-    return f"{operations_of(count)} on {keys:,} key{'s' * (keys != 1)} have an order"
+def _describe_valid(count: int, keys: int) -> str:
+    return f"{format_operation_count(count)} on {keys:,} key{'s' * (keys != 1)} have an order"
 
 
-def _buffered(events: Iterable[Event]) -> Iterable[Event]:
+def _buffer_if_short(events: Iterable[Event]) -> Iterable[Event]:
     """Turns a short stream into a list."""
     if isinstance(events, Sequence | StoredHistory):
         return events
     stream = iter(events)
-    head = list(islice(stream, IN_MEMORY + 1))
+    head = list(islice(stream, MAX_IN_MEMORY_EVENTS + 1))
     # An iterator releases the list once it is exhausted.
-    return chain(iter(head), stream) if len(head) > IN_MEMORY else head
+    return chain(iter(head), stream) if len(head) > MAX_IN_MEMORY_EVENTS else head
 
 
-def _paired(events: Iterable[Event], ignore: Collection[str]) -> list[Operation] | Groups:
+def _pair_operations(events: Iterable[Event], ignore: Collection[str]) -> list[Operation] | GroupedBuckets:
     """Pairs the events into operations: a list if the events are in memory, and otherwise buckets on disk."""
     if isinstance(events, StoredHistory) and not ignore:
         if events.malformed is not None:
@@ -146,14 +146,16 @@ def _paired(events: Iterable[Event], ignore: Collection[str]) -> list[Operation]
         return events.operations.keyed
     if isinstance(events, Sequence):
         return pair_events(events, ignore=ignore)
-    return Groups(stream_operations(events, ignore=ignore))
+    return GroupedBuckets(stream_operations(events, ignore=ignore))
 
 
-def _invalid(model: Model, searched: Searched, count: int, started: float, deadline: float) -> CheckResult:
+def _build_invalid_result(
+    model: Model, searched: HistorySearchResult, count: int, started: float, deadline: float
+) -> CheckResult:
     """Shrinks the violation to a small window of operations, and explains it."""
     finding, operations = searched.finding, searched.operations
     if finding.phantom_read is None:
-        key_operations = partition(operations, model)[finding.place][1]
+        key_operations = partition(operations, model)[finding.partition_index][1]
         timeout_s = _WINDOW_TIME_S + _SECONDS_PER_OPERATION * len(key_operations)
         window = find_window(
             model, key_operations, finding.furthest, min(deadline, time.monotonic() + timeout_s)
@@ -163,7 +165,7 @@ def _invalid(model: Model, searched: Searched, count: int, started: float, deadl
     message, attempt = explain(model, finding.name, window.operations, from_start=window.from_start)
     if not window.minimal:
         message += "; there was no time to make the window smaller"
-    cause = likely_cause(model, window.operations, operations, from_start=window.from_start)
+    cause = describe_likely_cause(model, window.operations, operations, from_start=window.from_start)
     if cause is not None:
         message += f"; {cause}"
     originals = {operation.index: operation for operation in operations}

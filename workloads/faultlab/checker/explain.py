@@ -4,17 +4,17 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from faultlab.checker.models.base import Model
-from faultlab.checker.order import links
-from faultlab.checker.values import in_json
+from faultlab.checker.order import find_process_links
+from faultlab.checker.values import format_json
 from faultlab.history.operations import Operation
 
-_MOST_OPERATIONS = 60
-_MOST_LOCK_OPERATIONS = 1_000
+_MAX_OPERATIONS = 60
+_MAX_LOCK_OPERATIONS = 1_000
 """A lock's window keeps every tenure before the conflict, but these have hardly more than one order."""
-_MOST_CONFIGURATIONS = 20_000
+_MAX_CONFIGURATIONS = 20_000
 
 
-class Attempt(NamedTuple):
+class PartialOrder(NamedTuple):
     """The longest order found, the state it leads to, and the operation that must follow and cannot."""
 
     order: tuple[Operation, ...]
@@ -22,14 +22,14 @@ class Attempt(NamedTuple):
     stuck: Operation | None
 
 
-def longest_order(model: Model, window: Sequence[Operation]) -> Attempt | None:
+def find_longest_order(model: Model, window: Sequence[Operation]) -> PartialOrder | None:
     """Returns a window's longest order from the initial state; None if the window is too large to try."""
     is_lock = all(operation.f in ("acquire", "release") for operation in window)
-    if len(window) > (_MOST_LOCK_OPERATIONS if is_lock else _MOST_OPERATIONS):
+    if len(window) > (_MAX_LOCK_OPERATIONS if is_lock else _MAX_OPERATIONS):
         return None
-    budget = _MOST_CONFIGURATIONS * _MOST_OPERATIONS // max(len(window), _MOST_OPERATIONS)
+    budget = _MAX_CONFIGURATIONS * _MAX_OPERATIONS // max(len(window), _MAX_OPERATIONS)
     initial = model.initial()
-    predecessors = links(window)
+    predecessors = find_process_links(window)
     best: tuple[tuple[int, ...], Hashable] = ((), initial)
     most_certain = -1
     seen: set[tuple[frozenset[int], Hashable]] = set()
@@ -43,16 +43,16 @@ def longest_order(model: Model, window: Sequence[Operation]) -> Attempt | None:
         certain = sum(window[index].end is not None for index in order)
         if certain > most_certain:
             most_certain, best = certain, (order, state)
-        for index in _may_come_next(window, placed, predecessors):
+        for index in _iter_candidates(window, placed, predecessors):
             after = model.step(state, window[index])
             if after is not None:
                 stack.append(((*order, index), after))
-    if stack and len(window) > _MOST_OPERATIONS:
+    if stack and len(window) > _MAX_OPERATIONS:
         return None
-    return _attempt(window, *best)
+    return _build_partial_order(window, *best)
 
 
-def _may_come_next(
+def _iter_candidates(
     window: Sequence[Operation], placed: frozenset[int], predecessors: Mapping[int, int]
 ) -> Iterator[int]:
     """Yields the indexes of the operations that real time and their processes allow next, the last first."""
@@ -66,62 +66,68 @@ def _may_come_next(
             yield index
 
 
-def _attempt(window: Sequence[Operation], order: tuple[int, ...], state: Hashable) -> Attempt:
+def _build_partial_order(
+    window: Sequence[Operation], order: tuple[int, ...], state: Hashable
+) -> PartialOrder:
     """Builds the result for an order.
 
     The stuck operation is the first to end among those that it leaves out.
     """
     left_out = [op for index, op in enumerate(window) if index not in order and op.end is not None]
     stuck = min(left_out, key=lambda op: op.end or 0, default=None)
-    return Attempt(tuple(window[index] for index in order), state, stuck)
+    return PartialOrder(tuple(window[index] for index in order), state, stuck)
 
 
-def in_words(operation: Operation) -> str:
+def format_operation(operation: Operation) -> str:
     """Summarizes a request and its response: `write 3`, `read -> null`, `cas 1 -> 2`."""
     value, result = operation.value, operation.result
     if operation.f == "cas" and isinstance(value, list) and len(value) == 2:
-        return f"cas {in_json(value[0])} -> {in_json(value[1])}"
-    text = operation.f if value is None else f"{operation.f} {in_json(value)}"
+        return f"cas {format_json(value[0])} -> {format_json(value[1])}"
+    text = operation.f if value is None else f"{operation.f} {format_json(value)}"
     if (
         operation.outcome == "ok"
         and (value is None or result not in (value, None))
-        and operation.f not in _SILENT
+        and operation.f not in _WITHOUT_RESULT
     ):
-        text += f" -> {in_json(result)}"
+        text += f" -> {format_json(result)}"
     return text
 
 
-_SILENT = ("write", "put", "append", "delete", "acquire", "release")
+_WITHOUT_RESULT = ("write", "put", "append", "delete", "acquire", "release")
 
 
-def operations_of(count: int) -> str:
+def format_operation_count(count: int) -> str:
     """Formats a count as `1 operation` or `2 operations`."""
     return f"{count:,} operation{'s' * (count != 1)}"
 
 
 def explain(
     model: Model, name: str, window: Sequence[Operation], *, from_start: bool
-) -> tuple[str, Attempt | None]:
+) -> tuple[str, PartialOrder | None]:
     """Returns one sentence on why the window has no order, and the partial order described, if any."""
-    headline = f"{operations_of(len(window))} on {name} {'has' if len(window) == 1 else 'have'} no order"
+    headline = (
+        f"{format_operation_count(len(window))} on {name} {'has' if len(window) == 1 else 'have'} no order"
+    )
     if not from_start:
         return f"{headline}, whatever the state before them was", None
-    attempt = longest_order(model, window)
+    attempt = find_longest_order(model, window)
     if attempt is None:
         return headline, None
     if attempt.stuck is None:
-        reads = ", ".join(f"{in_words(op)} (event {op.index})" for op in window if op.f == "read")
+        reads = ", ".join(f"{format_operation(op)} (event {op.index})" for op in window if op.f == "read")
         return f"{headline}: a read returned what had never been there by then: {reads}", attempt
-    stuck = f"{in_words(attempt.stuck)} (process {attempt.stuck.process}, event {attempt.stuck.index})"
-    if not attempt.order and len(window) == 1 and model.reads_only(attempt.stuck):
+    stuck = (
+        f"{format_operation(attempt.stuck)} (process {attempt.stuck.process}, event {attempt.stuck.index})"
+    )
+    if not attempt.order and len(window) == 1 and model.is_read_only(attempt.stuck):
         return f"{headline}: {stuck} returned what nobody had begun to write by then", attempt
     if not attempt.order:
         return (
-            f"{headline}: {stuck} cannot happen from the initial state, {model.show(attempt.state)}",
+            f"{headline}: {stuck} cannot happen from the initial state, {model.format_state(attempt.state)}",
             attempt,
         )
-    labels = [in_words(operation) for operation in attempt.order]
+    labels = [format_operation(operation) for operation in attempt.order]
     if len(labels) > 6:
         labels = [*labels[:2], "...", *labels[-3:]]
-    prefix = f"after {', '.join(labels)} the state is {model.show(attempt.state)}"
+    prefix = f"after {', '.join(labels)} the state is {model.format_state(attempt.state)}"
     return f"{headline}: {prefix}, where {stuck} cannot follow", attempt

@@ -21,7 +21,7 @@ import msgspec
 from faultlab.history.operations import Operation
 
 
-def certain_times(operations: Sequence[Operation]) -> Sequence[Operation]:
+def tighten_uncertain_times(operations: Sequence[Operation]) -> Sequence[Operation]:
     """Returns the operations with times that never go back within a process, as uncertain times may.
 
     Each start is raised to the process's previous start, and each end lowered to its next end. That assumes
@@ -52,7 +52,7 @@ def certain_times(operations: Sequence[Operation]) -> Sequence[Operation]:
     return result
 
 
-def is_open(operations: Sequence[Operation]) -> bool:
+def has_ambiguous_times(operations: Sequence[Operation]) -> bool:
     """Returns whether times are equal or uncertain, so that line order may imply more than is certain."""
     starts = {operation.start for operation in operations}
     return not starts.isdisjoint([operation.end for operation in operations]) or _is_uncertain(operations)
@@ -62,7 +62,7 @@ def _is_uncertain(operations: Sequence[Operation]) -> bool:
     return [operation.widened for operation in operations].count((0, 0)) < len(operations)
 
 
-def overlaps(operations: Sequence[Operation]) -> int:
+def count_overlaps(operations: Sequence[Operation]) -> int:
     """Counts the pairs of completed operations whose order their times leave open."""
     ends = sorted(operation.end for operation in operations if operation.end is not None)
     return sum(
@@ -72,7 +72,7 @@ def overlaps(operations: Sequence[Operation]) -> int:
     )
 
 
-def in_order_of_lines(operations: Sequence[Operation]) -> list[Operation]:
+def rank_by_line_order(operations: Sequence[Operation]) -> list[Operation]:
     """Returns the operations with each time replaced by its rank among all events, so no two are equal."""
     endpoints: list[tuple[int, int, int, bool]] = []
     for position, operation in enumerate(operations):
@@ -95,7 +95,7 @@ def in_order_of_lines(operations: Sequence[Operation]) -> list[Operation]:
     ]
 
 
-def links(operations: Sequence[Operation]) -> Mapping[int, int]:
+def find_process_links(operations: Sequence[Operation]) -> Mapping[int, int]:
     """Maps an operation's index to that of its process's previous operation, where times do not already order
     them.
 

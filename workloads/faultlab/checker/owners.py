@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from faultlab.checker.models.base import Search, lock_keys
 from faultlab.checker.models.fenced import FencedMutexModel
-from faultlab.checker.order import links
+from faultlab.checker.order import find_process_links
 from faultlab.checker.search.states import Call, StateSearch
 from faultlab.history.operations import Operation
 
@@ -18,7 +18,7 @@ _OWNER_UNKNOWN: Final = "held"
 _MAYBE_FREE: Final = "possibly released"
 
 
-class _Kind(NamedTuple):
+class _LockCall(NamedTuple):
     acquires: bool
     owned: str
     """The state in which the operation's process holds the lock."""
@@ -36,8 +36,8 @@ class OwnerAwareMutexModel(FencedMutexModel):
 
     def search(self, operations: Sequence[Operation]) -> Search:
         """Searches from the free lock."""
-        calls = [Call(_kind(op), False, op.start, op.end) for op in operations]
-        return StateSearch(calls, _FREE, _step, links(operations))
+        calls = [Call(_to_lock_call(op), False, op.start, op.end) for op in operations]
+        return StateSearch(calls, _FREE, _step, find_process_links(operations))
 
     def initial(self) -> Hashable:
         """Returns the state of a free lock."""
@@ -45,14 +45,14 @@ class OwnerAwareMutexModel(FencedMutexModel):
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
         """Applies the operation to a state, which is a string that describes the lock."""
-        return _step(state, _kind(operation))
+        return _step(state, _to_lock_call(operation))
 
-    def show(self, state: Any) -> str:
+    def format_state(self, state: Any) -> str:
         """Returns the state itself, which says whether the lock is free or held, and by whom."""
         return str(state)
 
 
-def foreign_release(operations: Sequence[Operation]) -> Operation | None:
+def find_foreign_release(operations: Sequence[Operation]) -> Operation | None:
     """Returns the first successful release by a process that had not acquired the lock, or None."""
     holders: set[tuple[str | None, int | str]] = set()
     for operation in operations:
@@ -66,8 +66,8 @@ def foreign_release(operations: Sequence[Operation]) -> Operation | None:
     return None
 
 
-def _kind(operation: Operation) -> _Kind:
-    return _Kind(
+def _to_lock_call(operation: Operation) -> _LockCall:
+    return _LockCall(
         operation.f == "acquire", f"held by process {operation.process!r}", operation.end is not None
     )
 

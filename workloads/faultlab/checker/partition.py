@@ -17,7 +17,7 @@ class KeySets:
     def __init__(self) -> None:
         self.parent: dict[str | None, str | None] = {}
 
-    def root(self, key: str | None) -> str | None:
+    def find_root(self, key: str | None) -> str | None:
         """Returns the representative of the key's set."""
         parent = self.parent
         while parent[key] != key:
@@ -39,11 +39,11 @@ class KeySets:
                 for key in keys:
                     parent.setdefault(key, key)
                 if operation.outcome == "fail" or (
-                    operation.outcome == "info" and model.reads_only(operation)
+                    operation.outcome == "info" and model.is_read_only(operation)
                 ):
                     continue
                 for key in keys[1:]:
-                    parent[self.root(key)] = self.root(keys[0])
+                    parent[self.find_root(key)] = self.find_root(keys[0])
             by_first_key[keys[0]].append(operation)
         for key in by_first_key:
             parent.setdefault(key, key)
@@ -53,7 +53,7 @@ class KeySets:
         """Returns the keys of each set."""
         members: dict[str | None, list[str | None]] = {}
         for key in self.parent:
-            members.setdefault(self.root(key), []).append(key)
+            members.setdefault(self.find_root(key), []).append(key)
         return list(members.values())
 
 
@@ -76,12 +76,12 @@ def partition(
     for members in keys.sets():
         key_operations = sorted(chain.from_iterable(by_first_key.get(key, ()) for key in members), key=_START)
         if len({operation.start for operation in key_operations}) < len(key_operations):
-            key_operations.sort(key=_with_ties_broken)
+            key_operations.sort(key=_tie_breaking_key)
         partitions.append(
             (", ".join(sorted("(no key)" if key is None else key for key in members)), key_operations)
         )
     return sorted(partitions, key=lambda named: named[0])
 
 
-def _with_ties_broken(op: Operation) -> tuple[int | str, ...]:
+def _tie_breaking_key(op: Operation) -> tuple[int | str, ...]:
     return op.start, op.end is None, op.end or 0, isinstance(op.process, str), op.process, op.index

@@ -12,11 +12,11 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from faultlab.checker.models.base import Model
-from faultlab.checker.order import links
+from faultlab.checker.order import find_process_links
 from faultlab.history.operations import Operation
 
-MOST_OPERATIONS: Final = 60
-MOST_CONFIGURATIONS: Final = 20_000
+MAX_OPERATIONS: Final = 60
+MAX_CONFIGURATIONS: Final = 20_000
 """The limit on configurations explored in total."""
 ANY: Final = "anything"
 """Represents every state that no operation of the window makes or needs."""
@@ -26,7 +26,7 @@ _Configuration = tuple[Hashable, frozenset[int]]
 """A state, and the indexes of the open operations that have taken effect."""
 
 
-class Stretch(NamedTuple):
+class ValueInterval(NamedTuple):
     """An interval, in the history's nanoseconds, during which the key held one of `states`."""
 
     start: int
@@ -35,47 +35,51 @@ class Stretch(NamedTuple):
     """The states, formatted by the model."""
 
 
-class Course(NamedTuple):
+class ValueTrace(NamedTuple):
     """Consecutive intervals up to the time `at`, when the operation `stuck` got a response that no state
     allows.
     """
 
-    stretches: tuple[Stretch, ...]
+    stretches: tuple[ValueInterval, ...]
     stuck: Operation
     at: int
 
 
-class _TooMany(Exception):
+class _TooManyConfigurations(Exception):
     """There are too many configurations to display."""
 
 
-def course(model: Model, window: Sequence[Operation], *, from_start: bool) -> Course | None:
+def trace_possible_values(
+    model: Model, window: Sequence[Operation], *, from_start: bool
+) -> ValueTrace | None:
     """Traces the possible values of an invalid window; None if it is too large or the trace finds no
     conflict.
 
     `from_start` is `CheckResult.window_from_start`. If the initial state is unknown, only registers can be
     traced.
     """
-    if not window or len(window) > MOST_OPERATIONS:
+    if not window or len(window) > MAX_OPERATIONS:
         return None
     if from_start:
-        return _follow(model, window, [model.initial()])
+        return _trace_from_states(model, window, [model.initial()])
     if not {operation.f for operation in window} <= _REGISTER:
         return None
-    states = [model.step(model.initial(), _write(value)) for value in (ANY, *_needed(window))]
+    states = [
+        model.step(model.initial(), _make_write(value)) for value in (ANY, *_iter_observed_values(window))
+    ]
     # Whatever was open at the beginning may have taken effect before it.
     first = min((operation.end for operation in window if operation.end is not None), default=0)
     open_then = [
         msgspec.structs.replace(op, end=None) if op.is_write and op.start <= first else op for op in window
     ]
-    return _follow(model, open_then, states) or _follow(model, window, states)
+    return _trace_from_states(model, open_then, states) or _trace_from_states(model, window, states)
 
 
-def _write(value: Any) -> Operation:
+def _make_write(value: Any) -> Operation:
     return Operation(0, 0, "write", None, value, None, "ok", 0, 0)
 
 
-def _needed(window: Iterable[Operation]) -> Iterable[Any]:
+def _iter_observed_values(window: Iterable[Operation]) -> Iterable[Any]:
     for operation in window:
         if operation.f == "read" and operation.end is not None:
             yield operation.result
@@ -83,8 +87,10 @@ def _needed(window: Iterable[Operation]) -> Iterable[Any]:
             yield operation.value[0]
 
 
-def _follow(model: Model, window: Sequence[Operation], states: Iterable[Hashable]) -> Course | None:
-    predecessors = links(window)
+def _trace_from_states(
+    model: Model, window: Sequence[Operation], states: Iterable[Hashable]
+) -> ValueTrace | None:
+    predecessors = find_process_links(window)
     endpoints = sorted(
         [(op.start, 0, index) for index, op in enumerate(window)]
         + [(op.end, 1, index) for index, op in enumerate(window) if op.end is not None]
@@ -93,7 +99,7 @@ def _follow(model: Model, window: Sequence[Operation], states: Iterable[Hashable
     reached = known
     open_now: set[int] = set()
     answered: set[int] = set()
-    stretches: list[Stretch] = []
+    stretches: list[ValueInterval] = []
     explored = 0
     for number, (time_ns, is_response, index) in enumerate(endpoints):
         if is_response:
@@ -101,32 +107,32 @@ def _follow(model: Model, window: Sequence[Operation], states: Iterable[Hashable
             open_now.discard(index)
             answered.add(index)
             if not kept:
-                return Course(tuple(stretches), window[index], time_ns)
+                return ValueTrace(tuple(stretches), window[index], time_ns)
             known = kept
         else:
             open_now.add(index)
         try:
-            reached = _reach(model, window, known, open_now, answered, predecessors, explored)
-        except _TooMany:
+            reached = _expand_configurations(model, window, known, open_now, answered, predecessors, explored)
+        except _TooManyConfigurations:
             return None
         explored += len(reached)
         until = endpoints[number + 1][0] if number + 1 < len(endpoints) else time_ns
         if until > time_ns:
-            labels = tuple(sorted({model.show(state) for state, _ in reached}))
+            labels = tuple(sorted({model.format_state(state) for state, _ in reached}))
             if stretches and stretches[-1].states == labels:
                 stretches[-1] = stretches[-1]._replace(end=until)
             else:
-                stretches.append(Stretch(time_ns, until, labels))
+                stretches.append(ValueInterval(time_ns, until, labels))
     return None
 
 
-def _reach(
+def _expand_configurations(
     model: Model,
     window: Sequence[Operation],
     known: Iterable[_Configuration],
     open_now: Iterable[int],
     answered: set[int],
-    after_others: Mapping[int, int],
+    predecessors: Mapping[int, int],
     explored: int,
 ) -> set[_Configuration]:
     """Returns the configurations reachable from `known` by applying open operations."""
@@ -135,7 +141,7 @@ def _reach(
     while left:
         state, done = left.pop()
         for index in open_now:
-            before = after_others.get(index)
+            before = predecessors.get(index)
             if index in done or not (before is None or before in done or before in answered):
                 continue
             after = model.step(state, window[index])
@@ -145,6 +151,6 @@ def _reach(
             if configuration not in reached:
                 reached.add(configuration)
                 left.append(configuration)
-                if len(reached) + explored > MOST_CONFIGURATIONS:
-                    raise _TooMany
+                if len(reached) + explored > MAX_CONFIGURATIONS:
+                    raise _TooManyConfigurations
     return reached

@@ -18,24 +18,24 @@ from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from faultlab.checker.models.base import RegisterModel
-from faultlab.checker.order import in_order_of_lines, is_open
+from faultlab.checker.order import has_ambiguous_times, rank_by_line_order
 from faultlab.checker.partition import partition
-from faultlab.checker.search.witness import accesses_of, register_has_order
+from faultlab.checker.search.witness import register_has_order, to_accesses
 from faultlab.checker.search.zones import NO_VALUE
-from faultlab.history.buckets import Buckets, Groups, batches
+from faultlab.history.buckets import Buckets, GroupedBuckets, split_into_batches
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
 from faultlab.history.parallel import parallel_map
-from faultlab.history.progress import report_progress, showing_progress
+from faultlab.history.progress import report_progress, show_progress
 
-LARGE = 150_000
+MAX_UNPRUNED_OPERATIONS = 150_000
 """A bucket with more operations is pruned, and a longer segment ends the attempt."""
 SEGMENT_EVENTS = 100_000
-_MOST_WORKERS = 4
+_MAX_WORKERS = 4
 _REGISTER = RegisterModel("cas-register", cas=True)
 
 
-class Omitted(NamedTuple):
+class OmittedSegment(NamedTuple):
     """The operations of one key whose index is above `after` and at most `last`."""
 
     key: str | None
@@ -47,21 +47,25 @@ class Omitted(NamedTuple):
     """Reads and writes count only if they succeeded."""
 
 
-_cache: WeakKeyDictionary[Groups, dict[int, list[Omitted]]] = WeakKeyDictionary()
+_cache: WeakKeyDictionary[GroupedBuckets, dict[int, list[OmittedSegment]]] = WeakKeyDictionary()
 
 
-class Pruned(Groups):
+class PrunedBuckets(GroupedBuckets):
     """A view of operations grouped by key; `load` leaves out what cannot affect a verdict."""
 
-    def __init__(self, groups: Groups, cores: int) -> None:
+    def __init__(self, groups: GroupedBuckets, cores: int) -> None:
         vars(self).update(vars(groups))
         self._owner = groups  # It keeps the file open.
         if groups not in _cache:
             large = [
-                number for number, size in groups.sizes.most_common() if size > LARGE and not groups.uncertain
+                number
+                for number, size in groups.sizes.most_common()
+                if size > MAX_UNPRUNED_OPERATIONS and not groups.uncertain
             ]
-            found: dict[int, list[Omitted]] = {}
-            for bucket, segments in parallel_map(partial(_omitted, groups), large, min(cores, _MOST_WORKERS)):
+            found: dict[int, list[OmittedSegment]] = {}
+            for bucket, segments in parallel_map(
+                partial(_find_omittable_segments, groups), large, min(cores, _MAX_WORKERS)
+            ):
                 found[bucket] = segments
                 report_progress(f"checking long keys in segments: {len(found)} of {len(large)} keys")
             _cache[groups] = found
@@ -88,38 +92,38 @@ class _CannotCut(Exception):
     """The key is not a register, is never idle, or its lines are not in the order of time."""
 
 
-def _omitted(groups: Groups, bucket: int) -> list[Omitted]:
+def _find_omittable_segments(groups: GroupedBuckets, bucket: int) -> list[OmittedSegment]:
     """Returns the segments of the bucket's largest key that can be left out."""
     keys = [key for key, key_bucket in groups.bucket_of.items() if key_bucket == bucket]
     key = keys[0] if len(keys) == 1 else Counter(op.key for op in groups.stream(bucket)).most_common(1)[0][0]
     chunks = Buckets()
-    with showing_progress(lambda _: None):
-        for batch in batches(op for op in groups.stream(bucket) if op.key == key):
+    with show_progress(lambda _: None):
+        for batch in split_into_batches(op for op in groups.stream(bucket) if op.key == key):
             for chunk, chunk_operations in groupby(batch, lambda op: op.index // SEGMENT_EVENTS):
                 chunks.append(chunk, list(chunk_operations))
-    proven: dict[int, Omitted] = {}
+    proven: dict[int, OmittedSegment] = {}
     needed: set[Hashable] = set()
     try:
-        for last, segment in enumerate(_segments(chunks)):
+        for last, segment in enumerate(_split_at_cuts(chunks)):
             if _has_order(segment):
-                proven[last] = _summary(segment)
+                proven[last] = _summarize_segment(segment)
             else:
-                needed |= _values(segment)[0]
+                needed |= _needed_and_written_values(segment)[0]
     except (_CannotCut, HistoryError):
         return []
     if last not in proven:
         return []  # The final reads may show that any earlier write was lost.
     while needed:
         wanted, needed = needed, set()
-        for number, segment in enumerate(_segments(chunks)):
-            needs, writes = _values(segment)
+        for number, segment in enumerate(_split_at_cuts(chunks)):
+            needs, writes = _needed_and_written_values(segment)
             if number in proven and not writes.isdisjoint(wanted):
                 del proven[number]
                 needed |= needs
     return [summary for number, summary in proven.items() if 0 < number < last - 1]
 
 
-def _segments(chunks: Buckets) -> Iterator[list[Operation]]:
+def _split_at_cuts(chunks: Buckets) -> Iterator[list[Operation]]:
     """Yields one key's operations in segments, of which all but the first start with a cut."""
     rest: list[Operation] = []
     for chunk in sorted(chunks.sizes):
@@ -135,7 +139,7 @@ def _segments(chunks: Buckets) -> Iterator[list[Operation]]:
         if cut:
             yield rest[:cut]
             rest = rest[cut:]
-        if len(rest) > LARGE:
+        if len(rest) > MAX_UNPRUNED_OPERATIONS:
             raise _CannotCut
     yield rest
 
@@ -145,24 +149,24 @@ def _has_order(segment: Sequence[Operation]) -> bool:
         raise _CannotCut
     [(_, key_operations)] = partition(segment, _REGISTER)
     return register_has_order(
-        sorted(in_order_of_lines(key_operations), key=attrgetter("start"))
-        if is_open(key_operations)
+        sorted(rank_by_line_order(key_operations), key=attrgetter("start"))
+        if has_ambiguous_times(key_operations)
         else key_operations
     )
 
 
-def _values(segment: Sequence[Operation]) -> tuple[set[Hashable], set[Hashable]]:
+def _needed_and_written_values(segment: Sequence[Operation]) -> tuple[set[Hashable], set[Hashable]]:
     """Returns the values that a segment needs and those that it writes.
 
     Failed writes count: they may explain a violation.
     """
     [(_, key_operations)] = partition(segment, _REGISTER)
-    needs = {access[2] for access in accesses_of(key_operations) or ()} - {NO_VALUE}
-    return needs, {access[3] for access in accesses_of(segment) or ()}
+    needs = {access[2] for access in to_accesses(key_operations) or ()} - {NO_VALUE}
+    return needs, {access[3] for access in to_accesses(segment) or ()}
 
 
-def _summary(segment: Sequence[Operation]) -> Omitted:
+def _summarize_segment(segment: Sequence[Operation]) -> OmittedSegment:
     cut, *rest = segment
     done = [operation.f for operation in rest if operation.outcome == "ok"]
     reads = done.count("read")
-    return Omitted(cut.key, cut.index, segment[-1].index, len(rest), reads, len(done) - reads)
+    return OmittedSegment(cut.key, cut.index, segment[-1].index, len(rest), reads, len(done) - reads)

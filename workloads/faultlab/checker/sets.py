@@ -8,7 +8,7 @@ from faultlab.history.operations import Operation
 from faultlab.intervals import Intervals
 
 
-def unexpected_values(
+def find_unexpected_values(
     operations: Iterable[Operation], add: str, values_of: Callable[[Operation], Intervals]
 ) -> Iterator[tuple[Operation, Intervals]]:
     """Yields (read, values) for each read that returned values nobody had added, in the order in which reads

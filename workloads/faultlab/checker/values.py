@@ -24,7 +24,7 @@ def freeze(value: Any) -> Hashable:
     return ("json", _canonical.encode(value))
 
 
-def same(one: Any, other: Any) -> bool:
+def are_equal(one: Any, other: Any) -> bool:
     """Returns whether two values are equal as `freeze` defines it. It is fast for the common types."""
     kind = type(one)
     if kind is type(other):
@@ -35,7 +35,7 @@ def same(one: Any, other: Any) -> bool:
     return freeze(one) == freeze(other)
 
 
-def in_json(value: Any) -> str:
+def format_json(value: Any) -> str:
     """Formats a value as JSON, which distinguishes 1, "1" and true."""
     return json.dumps(value, ensure_ascii=False, default=str)
 
@@ -48,7 +48,7 @@ def thaw(frozen: Any) -> Any:
     return frozen
 
 
-class Values:
+class ValueNumbering:
     """Numbers values from 1 in order of appearance, null first. The search reserves 0 for itself."""
 
     def __init__(self) -> None:

@@ -28,47 +28,47 @@ from faultlab.checker.models.base import Model
 from faultlab.history.operations import Operation
 
 _CHECK_BUDGET = 100_000
-_SMALL = 8
-_STRETCHES = (32, 128, 512)
-_LONG = 20_000
+_SMALL_WINDOW = 8
+_STRETCH_SIZES = (32, 128, 512)
+_LONG_PARTITION = 20_000
 """A longer partition is first narrowed to a stretch, since every search of a prefix takes seconds."""
 _LONG_STRETCH = 4_096
 
 
-def until(model: Model, part: Sequence[Operation], moment: int) -> list[Operation]:
+def cut_after(model: Model, operations: Sequence[Operation], time_ns: int) -> list[Operation]:
     """Keeps operations invoked up to `time_ns`; those still open become info, or are dropped if read-only.
 
     This is sound: an order of the whole history, up to that time, is an order of the result.
     """
     result: list[Operation] = []
-    for operation in part:
-        if operation.end is not None and operation.end <= moment:
+    for operation in operations:
+        if operation.end is not None and operation.end <= time_ns:
             result.append(operation)
-        elif operation.start <= moment:
-            result.extend(_open_ended(model, operation))
+        elif operation.start <= time_ns:
+            result.extend(_as_unknown(model, operation))
     return result
 
 
-def since(model: Model, part: Sequence[Operation], moment: int) -> list[Operation]:
+def cut_before(model: Model, operations: Sequence[Operation], time_ns: int) -> list[Operation]:
     """Keeps operations returning after `time_ns`; those open then become info, or are dropped if read-only.
 
     This is sound if the start state may be anything: an order of the whole history, from the last operation
     that had returned on, is an order of the result without the operations that took effect before.
     """
     result: list[Operation] = []
-    for operation in part:
-        if operation.end is None or operation.start > moment:
+    for operation in operations:
+        if operation.end is None or operation.start > time_ns:
             result.append(operation)
-        elif operation.end > moment:
-            result.extend(_open_ended(model, operation))
+        elif operation.end > time_ns:
+            result.extend(_as_unknown(model, operation))
     return result
 
 
-def _open_ended(model: Model, operation: Operation) -> list[Operation]:
+def _as_unknown(model: Model, operation: Operation) -> list[Operation]:
     """Returns the operation with an unknown outcome, in a list; the list is empty if the operation only
     reads.
     """
-    if model.reads_only(operation):
+    if model.is_read_only(operation):
         return []
     return [msgspec.structs.replace(operation, outcome="info", end=None, result=None)]
 
@@ -83,19 +83,23 @@ class Window(NamedTuple):
     """Whether every further sound cut was found to give an order; False if time ran out."""
 
 
-def find_window(model: Model, part: Sequence[Operation], furthest: int, deadline: float) -> Window:
+def find_window(model: Model, operations: Sequence[Operation], furthest: int, deadline: float) -> Window:
     """Shrinks a partition that has no order to a small window. Its first `furthest` returns are known to have
     one.
 
     Running out of time gives a larger window, never a wrong one: each window was found to have no order.
     """
-    shrink = _Shrink(model, deadline)
-    if len(part) > _LONG and (wide := shrink.sweep(list(part), furthest, (_LONG_STRETCH,))):
-        kept, minimal = shrink.leave_out(shrink.sweep(wide, 0) or wide, from_start=False, until_s=deadline)
+    shrink = _WindowShrinker(model, deadline)
+    if len(operations) > _LONG_PARTITION and (
+        wide := shrink.find_invalid_stretch(list(operations), furthest, (_LONG_STRETCH,))
+    ):
+        kept, minimal = shrink.leave_out(
+            shrink.find_invalid_stretch(wide, 0) or wide, from_start=False, until_s=deadline
+        )
         return Window(kept, False, minimal)
-    prefix, shortest = shrink.cut_end(list(part), furthest)
+    prefix, shortest = shrink.cut_end(list(operations), furthest)
     if not shortest:
-        stretch = shrink.sweep(list(part), furthest)
+        stretch = shrink.find_invalid_stretch(list(operations), furthest)
         if stretch is not None:
             kept, minimal = shrink.leave_out(stretch, from_start=False, until_s=deadline)
             return Window(kept, False, minimal)
@@ -103,7 +107,7 @@ def find_window(model: Model, part: Sequence[Operation], furthest: int, deadline
     now = time.monotonic()
     kept, minimal = shrink.leave_out(prefix, from_start=True, until_s=now + (deadline - now) / 4)
     best = Window(kept, True, minimal)
-    if len(kept) > _SMALL:
+    if len(kept) > _SMALL_WINDOW:
         tail = shrink.cut_beginning(prefix)
         if tail is not None:
             other, minimal = shrink.leave_out(tail, from_start=False, until_s=deadline)
@@ -112,7 +116,7 @@ def find_window(model: Model, part: Sequence[Operation], furthest: int, deadline
     return best
 
 
-class _Shrink:
+class _WindowShrinker:
     def __init__(self, model: Model, deadline: float) -> None:
         self._model = model
         self._deadline = deadline
@@ -123,27 +127,27 @@ class _Shrink:
         """
         return self._model.search(operations).run(_CHECK_BUDGET, self._deadline)
 
-    def _has_none(self, operations: Sequence[Operation], *, from_start: bool = True) -> bool:
+    def _is_certainly_invalid(self, operations: Sequence[Operation], *, from_start: bool = True) -> bool:
         """Whether it is certain that the operations have no order."""
         if from_start:
             return self._has_order(operations) is False
-        searches = self._model.searches_from_any(operations)
+        searches = self._model.searches_from_any_state(operations)
         return searches is not None and all(
             search.run(_CHECK_BUDGET, self._deadline) is False for search in searches
         )
 
-    def cut_end(self, part: list[Operation], furthest: int) -> tuple[list[Operation], bool]:
+    def cut_end(self, operations: list[Operation], furthest: int) -> tuple[list[Operation], bool]:
         """Returns the shortest prefix without an order and True, or a longer one and False if that takes too
         long.
         """
-        ends = sorted(operation.end for operation in part if operation.end is not None)
+        ends = sorted(operation.end for operation in operations if operation.end is not None)
         low, high = furthest, len(ends)
-        best = part
+        best = operations
         middle = low + 1
         now = time.monotonic()
         give_up_at = now + (self._deadline - now) / 3
         while low + 1 < high and time.monotonic() < give_up_at:
-            prefix = until(self._model, part, ends[middle - 1])
+            prefix = cut_after(self._model, operations, ends[middle - 1])
             found = self._has_order(prefix)
             if found is None:
                 return best, False
@@ -154,28 +158,28 @@ class _Shrink:
             middle = (low + high) // 2
         return best, low + 1 >= high
 
-    def sweep(
-        self, part: list[Operation], furthest: int, sizes: Sequence[int] = _STRETCHES
+    def find_invalid_stretch(
+        self, operations: list[Operation], furthest: int, sizes: Sequence[int] = _STRETCH_SIZES
     ) -> list[Operation] | None:
         """Returns a short stretch, after the first `furthest` returns, that has no order from any state; or
         None.
         """
-        if self._model.searches_from_any(()) is None:
+        if self._model.searches_from_any_state(()) is None:
             return None
-        ends = sorted(operation.end for operation in part if operation.end is not None)
+        ends = sorted(operation.end for operation in operations if operation.end is not None)
         for size in sizes:
             for last in range(furthest + 1, len(ends) + size // 2, size // 2):
                 if time.monotonic() > self._deadline:
                     return None
-                prefix = until(self._model, part, ends[min(last, len(ends)) - 1])
-                stretch = since(self._model, prefix, ends[last - size - 1]) if last > size else prefix
-                if self._has_none(stretch, from_start=False):
+                prefix = cut_after(self._model, operations, ends[min(last, len(ends)) - 1])
+                stretch = cut_before(self._model, prefix, ends[last - size - 1]) if last > size else prefix
+                if self._is_certainly_invalid(stretch, from_start=False):
                     return stretch
         return None
 
     def cut_beginning(self, prefix: list[Operation]) -> list[Operation] | None:
         """Returns the shortest suffix found that has no order from any state, or None."""
-        if self._model.searches_from_any(()) is None:
+        if self._model.searches_from_any_state(()) is None:
             return None
         ends = sorted(operation.end for operation in prefix if operation.end is not None)
         low, high, best = -1, len(ends), None
@@ -183,14 +187,16 @@ class _Shrink:
         while low + 1 < high and time.monotonic() < self._deadline:
             # From the end in growing steps until a tail has no order, then halfway between.
             middle = max(0, len(ends) - step) if best is None else (low + high) // 2
-            tail = since(self._model, prefix, ends[middle - 1]) if middle else prefix
-            if self._has_none(tail, from_start=False):
+            tail = cut_before(self._model, prefix, ends[middle - 1]) if middle else prefix
+            if self._is_certainly_invalid(tail, from_start=False):
                 low, best = middle, tail
             else:
                 high, step = middle, 2 * step
         return best
 
-    def _last_ones(self, operations: list[Operation], *, from_start: bool, until_s: float) -> list[Operation]:
+    def _keep_last_returns(
+        self, operations: list[Operation], *, from_start: bool, until_s: float
+    ) -> list[Operation]:
         """Tries the last 1, 2, 4, ... operations to return, with their dependencies, and returns the first
         without an order.
 
@@ -206,7 +212,7 @@ class _Shrink:
             kept = set(by_end[:count])
             kept |= self._model.dependencies(operations, kept)
             trial = [operations[index] for index in sorted(kept)]
-            if len(trial) < len(operations) and self._has_none(trial, from_start=from_start):
+            if len(trial) < len(operations) and self._is_certainly_invalid(trial, from_start=from_start):
                 return trial
             count *= 2
         return operations
@@ -215,7 +221,7 @@ class _Shrink:
         self, operations: list[Operation], *, from_start: bool, until_s: float
     ) -> tuple[list[Operation], bool]:
         """Drops every operation that can soundly go; also returns whether it finished in time."""
-        kept = self._last_ones(operations, from_start=from_start, until_s=until_s)
+        kept = self._keep_last_returns(operations, from_start=from_start, until_s=until_s)
         chunk = max(1, len(kept) // 2)
         while True:
             changed = False
@@ -226,7 +232,7 @@ class _Shrink:
                 left = set(range(len(kept))) - set(range(position, position + chunk))
                 left |= self._model.dependencies(kept, left)
                 trial = [kept[index] for index in sorted(left)]
-                if len(trial) < len(kept) and self._has_none(trial, from_start=from_start):
+                if len(trial) < len(kept) and self._is_certainly_invalid(trial, from_start=from_start):
                     kept, changed = trial, True
                 else:
                     position += chunk

@@ -61,7 +61,7 @@ class Audit(msgspec.Struct, frozen=True, rename="camel"):
     """Whether it passed only after an assertion had failed, and was tried again."""
 
 
-def timeout_in(variables: Mapping[str, str]) -> float:
+def read_audit_timeout_s(variables: Mapping[str, str]) -> float:
     """Returns the seconds that a Locust file's variables give to its audits."""
     try:
         seconds = float(variables.get(TIMEOUT_VARIABLE, DEFAULT_TIMEOUT_S))

@@ -10,9 +10,9 @@ from typing import Final, Literal
 import msgspec
 
 CONNECTIONS: Final = "connections"
-PATIENCE_MS: Final = 10_000
+CONNECT_TIMEOUT_MS: Final = 10_000
 """How long the probe waits for an answer."""
-MOST_ENTRIES: Final = 100_000
+MAX_ENTRIES: Final = 100_000
 """The most entries of attempts in a report; later ones are dropped. Even at worst, that takes five hours."""
 
 Outcome = Literal["opened", "refused", "unanswered", "unresolved"]

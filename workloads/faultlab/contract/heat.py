@@ -12,9 +12,9 @@ from .run import HeatMap
 NODES: Final = "nodes"
 """The group of rows that is drawn on this scale."""
 LEVELS: Final = 8
-EVEN: Final = 1.25
+EVEN_LOAD_RATIO: Final = 1.25
 """Below this multiple of the mean a node is at level 1."""
-HOTTEST: Final = 2.75
+MAX_LOAD_RATIO: Final = 2.75
 """The multiple of the mean from which a node is at the highest level."""
 _NOISE: Final = 0.1
 """A share of the highest load of any node. Below it, differences are chance."""
@@ -40,6 +40,8 @@ def _level(value: float | None, mean: float, noise: float) -> int | None:
         return None
     if value <= 0:
         return 0
-    if value < max(EVEN * mean, noise):
+    if value < max(EVEN_LOAD_RATIO * mean, noise):
         return 1
-    return min(LEVELS, 2 + int((value / mean - EVEN) / (HOTTEST - EVEN) * (LEVELS - 2)))
+    return min(
+        LEVELS, 2 + int((value / mean - EVEN_LOAD_RATIO) / (MAX_LOAD_RATIO - EVEN_LOAD_RATIO) * (LEVELS - 2))
+    )

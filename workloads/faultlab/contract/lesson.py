@@ -55,7 +55,7 @@ class Remedy(msgspec.Struct, frozen=True, rename="camel"):
     """The names of the anomalies."""
 
 
-class Lesson(msgspec.Struct, frozen=True, rename="camel"):
+class Summary(msgspec.Struct, frozen=True, rename="camel"):
     """The summary at the top of a verdict."""
 
     title: str

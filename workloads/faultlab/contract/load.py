@@ -92,7 +92,7 @@ class Keys(msgspec.Struct, frozen=True, rename="camel"):
         return self.ordered or self.distribution not in ("uniform", "zipfian")
 
 
-MOST_NEW_KEYS = 20_000
+MAX_SEQUENTIAL_KEYS = 20_000
 """The most keys of `sequential`. Each is read once more when the load has ended, in bounded time."""
 
 

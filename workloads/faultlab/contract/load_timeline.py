@@ -15,11 +15,11 @@ from faultlab.contract.observatory import Change
 LOAD_ID = "load"
 """The id of the load itself, in `Tick.loads`. What it did at one member has `LOAD_ID MEMBER`."""
 
-MOST_NEWS_BYTES = 4 * 1024**2
+MAX_LAB_UPDATE_BYTES = 4 * 1024**2
 """The maximum size of one `LabNews`."""
 
 
-class LabNews(msgspec.Struct, frozen=True, rename="camel"):
+class LabUpdate(msgspec.Struct, frozen=True, rename="camel"):
     """The changes that the operator sends to a load. A `Lab` among them replaces all earlier state."""
 
     changes: tuple[Change, ...]
@@ -38,7 +38,7 @@ class ErrorCount(msgspec.Struct, frozen=True, rename="camel"):
     last_ms: int
 
 
-class TimelineNews(msgspec.Struct, frozen=True, rename="camel"):
+class TimelineUpdate(msgspec.Struct, frozen=True, rename="camel"):
     """The answer to one poll of the timeline."""
 
     id: str

@@ -40,11 +40,11 @@ WAIT: Final = "wait"
 CONTENTS: Final = "contents"
 LOST: Final = "lost"
 """The operations of a lock history; see the module docstring."""
-ARRIVING: Final = 0.25
+RAMP_UP_SHARE: Final = 0.25
 """The share of each step in which its clients ramp up; it does not count towards the pace."""
-LEAVING: Final = 0.1
+RAMP_DOWN_SHARE: Final = 0.1
 """The final share of each step, without new requests, so that the next starts on a quiet machine."""
-UNUSUAL_S: Final = 1.0
+UNAVAILABLE_AFTER_S: Final = 1.0
 """A lock is unavailable while clients wait for it and nobody gets it for longer than this."""
 OVERLAP: Final = "Overlap"
 OVERLAP_ENDED: Final = "OverlapEnded"
@@ -56,9 +56,9 @@ LEASES: Final = "leasesLeftMs"
 """The key of the guard's status that has the time left on each current holder's lease."""
 
 
-def owner_of(hold: str) -> tuple[str, int]:
+def parse_tenure_owner(tenure: str) -> tuple[str, int]:
     """Returns the pod and the client's number from a tenure's name, which is `POD/CLIENT-SEQUENCE`."""
-    pod, _, rest = hold.partition("/")
+    pod, _, rest = tenure.partition("/")
     client = rest.partition("-")[0]
     return pod, int(client) if client.isdecimal() else 0
 
@@ -154,7 +154,7 @@ class LockCounts(msgspec.Struct, frozen=True, rename="camel"):
     """
 
 
-class Kept(msgspec.Struct, frozen=True, rename="camel"):
+class GuardedRegister(msgspec.Struct, frozen=True, rename="camel"):
     """A register, and the ledger of its writes."""
 
     value: str | None = None
@@ -167,13 +167,13 @@ class Kept(msgspec.Struct, frozen=True, rename="camel"):
 class Contents(msgspec.Struct, frozen=True, rename="camel"):
     """The data that a lock protects, kept twice."""
 
-    open: Kept = Kept()
+    open: GuardedRegister = GuardedRegister()
     """The register that accepts every write."""
-    fenced: Kept = Kept()
+    fenced: GuardedRegister = GuardedRegister()
     """The register that checks fencing tokens."""
 
 
-class Verdicts(NamedTuple):
+class WriteResults(NamedTuple):
     """The guard's reply to a write: whether each register accepted it."""
 
     open: bool

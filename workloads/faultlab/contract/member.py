@@ -167,7 +167,7 @@ class MemberStatus(msgspec.Struct, frozen=True, rename="camel", kw_only=True):
         """Returns how far the member has applied each replicated log that it holds, by the log's name."""
         return {} if self.applied_index is None else {"the log": self.applied_index}
 
-    def news(self) -> tuple[object, ...]:
+    def urgent_fields(self) -> tuple[object, ...]:
         """Returns the fields whose change is reported at once; indexes change too often for that."""
         return self.role, self.term, self.leader, self.ready, self.started_at
 
@@ -224,9 +224,9 @@ class RaftStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
             counters["voters"] = len({*self.configuration.voters, *self.configuration.outgoing})
         return counters
 
-    def news(self) -> tuple[object, ...]:
+    def urgent_fields(self) -> tuple[object, ...]:
         """Adds the membership to the fields reported at once."""
-        return *super().news(), self.configuration
+        return *super().urgent_fields(), self.configuration
 
 
 class TransferRequest(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):

@@ -22,7 +22,7 @@ import msgspec
 SPEAKS: Final = "client"
 DEFAULT_FILE: Final = "client.py"
 LOG_FILE: Final = "load.log"
-LONGEST_LOG: Final = 2 * 1024**2
+MAX_LOG_BYTES: Final = 2 * 1024**2
 """The limit on the log's size. Later lines are dropped."""
 
 WorkloadName = Literal["set", "register", "queue", "log", "list-append"]
@@ -39,20 +39,22 @@ class ClientWorkload(NamedTuple):
     """What a scenario without `expect` checks."""
 
 
-_KEPT: Final = ("acknowledgedWritesKept", "noUnexpectedValues")
+_DURABILITY_CHECKS: Final = ("acknowledgedWritesKept", "noUnexpectedValues")
 
 CLIENT_WORKLOADS: Final[Mapping[str, ClientWorkload]] = {
     # A read returns the whole set, so reads are rare.
-    "set": ClientWorkload({"add": ("value",), "read": ()}, {"add": 98, "read": 2}, _KEPT),
+    "set": ClientWorkload({"add": ("value",), "read": ()}, {"add": 98, "read": 2}, _DURABILITY_CHECKS),
     "register": ClientWorkload(
         {"get": ("key",), "put": ("key", "value")}, {"read": 50, "write": 35, "cas": 15}, ("linearizable",)
     ),
     # The queue grows, or a fault would find nothing to lose.
-    "queue": ClientWorkload({"enqueue": ("value",), "dequeue": ()}, {"enqueue": 55, "dequeue": 45}, _KEPT),
+    "queue": ClientWorkload(
+        {"enqueue": ("value",), "dequeue": ()}, {"enqueue": 55, "dequeue": 45}, _DURABILITY_CHECKS
+    ),
     "log": ClientWorkload(
         {"send": ("key", "value"), "poll": ("key", "offset")},
         {"send": 70, "poll": 30},
-        (*_KEPT, "oneValuePerOffset", "logInOrder"),
+        (*_DURABILITY_CHECKS, "oneValuePerOffset", "logInOrder"),
     ),
     "list-append": ClientWorkload(
         {"txn": ("steps",)}, {"txn": 80, "read": 20}, ("acknowledgedWritesKept", "serializable")
@@ -77,13 +79,13 @@ class SetRead(TypedDict):
     """The ranges of the values that the read returned more than once."""
 
 
-TROUBLE: Final = "client"
+CLIENT_PROBLEM: Final = "client"
 MISS: Final = "missed-file"
 ASSERTION: Final = "failed-assertion"
 FINAL_READS: Final = "finalReads"
 
 
-class ClientTrouble(msgspec.Struct, frozen=True):
+class ClientProblem(msgspec.Struct, frozen=True):
     """Operations went wrong because of the client, and not because of the store."""
 
     what: Literal["mistake", "restart"]

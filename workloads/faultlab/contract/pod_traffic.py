@@ -4,7 +4,7 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
-Met: TypeAlias = Literal["work", "unclear", "startUp", "nothing", "unmeasured"]
+TrafficKind: TypeAlias = Literal["work", "unclear", "startUp", "nothing", "unmeasured"]
 """What a fault's targets carried before or during it.
 
 `nothing` includes background traffic, and `unclear` is traffic that could not be distinguished from that.
@@ -37,7 +37,7 @@ class FaultTraffic(msgspec.Struct, frozen=True, rename="camel"):
     """The traffic that one fault met, for each measured pod."""
 
     fault: str
-    met: Met
+    met: TrafficKind
     on_links: bool
     """Whether `met` is about the links that the fault affected, and not about all traffic of its pods."""
     pods: tuple[PodTraffic, ...]

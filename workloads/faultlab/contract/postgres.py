@@ -14,7 +14,7 @@ UNREPLICATED: Final = "UNKNOWN the wait for a replica was cancelled: committed, 
 """The `error` of such a write in a history. Checks compare with it, so it is never reworded."""
 
 
-class KeeperSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+class FailoverAgentSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     """`GroupConfig.settings` of `faultlab-node keeper`."""
 
     mode: FailoverMode = "none"
@@ -59,7 +59,7 @@ class Progress(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     """
 
 
-class KeeperStatus(GroupStatus, frozen=True, rename="camel", kw_only=True):
+class FailoverAgentStatus(GroupStatus, frozen=True, rename="camel", kw_only=True):
     """`GET /status` of a failover agent.
 
     `version` is the server's, and `applied_index` its log position in bytes.
@@ -67,6 +67,6 @@ class KeeperStatus(GroupStatus, frozen=True, rename="camel", kw_only=True):
 
     fence: Fence | None = None
 
-    def news(self) -> tuple[object, ...]:
+    def urgent_fields(self) -> tuple[object, ...]:
         """Adds the request for fencing, which a failover waits for."""
-        return *super().news(), self.fence
+        return *super().urgent_fields(), self.fence

@@ -12,7 +12,7 @@ import msgspec
 
 from faultlab.contract.clocks import Stamp
 from faultlab.contract.http_calls import HttpCounts
-from faultlab.contract.lesson import Damage, Figure, Lesson
+from faultlab.contract.lesson import Damage, Figure, Summary
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus, Weight
 from faultlab.contract.pod_traffic import FaultTraffic
@@ -82,7 +82,7 @@ class MemberView(msgspec.Struct, frozen=True, rename="camel"):
     """The last known status."""
 
 
-def who_leads(views: Mapping[str, MemberView]) -> str | None:
+def find_leader(views: Mapping[str, MemberView]) -> str | None:
     """Returns the name of these members' leader; None while no reachable member leads.
 
     Several members may claim to lead, as a partitioned leader does for a while. The highest term wins;
@@ -441,7 +441,7 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
     """The reason, if `abortWhen` ended the run early. It is also the first of `reasons`."""
     cpu: tuple[PeriodCpu, ...] = ()
     """Measured if the scenario expects a figure or the steady state."""
-    lesson: Lesson | None = None
+    lesson: Summary | None = None
     """The verdict's summary. None in verdicts of earlier releases."""
     doubts: tuple[str, ...] = ()
     """The names of the doubts among the `reasons`, as docs/reference/doubts.md lists them."""
@@ -478,7 +478,7 @@ class RunSummary(msgspec.Struct, frozen=True, rename="camel"):
     headline: Headline | None = None
     files: dict[str, int] = {}
     """The artifacts that are there, with their sizes in bytes."""
-    lesson: Lesson | None = None
+    lesson: Summary | None = None
     """None until the run has ended with a verdict file, and for runs that an earlier release ended."""
 
 

@@ -54,7 +54,7 @@ LOCKED: Final = "LOCKED"
 """The error code of an order that gave up waiting for a row lock."""
 
 
-def short(name: str) -> str:
+def strip_load_prefix(name: str) -> str:
     """Returns the name of an order or a customer without the prefix of its load."""
     return name.partition("-")[2] or name
 
@@ -153,7 +153,7 @@ class WaitingOrder(msgspec.Struct, frozen=True, rename="camel"):
     row: str
 
 
-class ParticipantPicture(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+class ParticipantSnapshot(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     """The `picture` in the status of a participant of two-phase commit. Both lists have the oldest few."""
 
     in_doubt: tuple[PreparedOrder, ...] = ()
@@ -164,7 +164,7 @@ class ParticipantPicture(msgspec.Struct, frozen=True, rename="camel", omit_defau
     """
 
 
-class CoordinatorPicture(msgspec.Struct, frozen=True, rename="camel"):
+class CoordinatorSnapshot(msgspec.Struct, frozen=True, rename="camel"):
     """The `picture` in the status of a coordinator of two-phase commit: its latest decision."""
 
     order: str

@@ -11,7 +11,7 @@ _NEGATIVE_NUMBER: Final = re.compile(r"-\d+(\.\d+)?(e[-+]?\d+)?")
 _TEXT_COLUMNS: Final = frozenset({"Type", "Method", "Name", "Error", "Message", "Traceback", "Nodes"})
 
 
-def without_formulas(table: bytes) -> bytes:
+def neutralize_formulas(table: bytes) -> bytes:
     """Returns the CSV file with an apostrophe before each text that begins like a formula.
 
     Numbers stay numbers, except in the columns that hold text. Applying it twice changes nothing more.

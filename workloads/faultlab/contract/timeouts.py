@@ -37,7 +37,7 @@ class Timeouts(msgspec.Struct, frozen=True, rename="camel"):
                     return name
         return None
 
-    def of(self, key: str) -> float:
+    def timeout_ms_for(self, key: str) -> float:
         """Returns the timeout of the request with this type and name, in milliseconds."""
         entry = self.entry_for(key)
         return self.request_ms if entry is None else self.endpoints_ms[entry]

@@ -21,11 +21,11 @@ UNCLASSIFIED: Final = "unclassified: "
 ENDING_LIMIT_S: Final = 30
 """How long the end of a load waits for Locust to stop, including `on_stop` and `test_stopping`."""
 
-After = Literal["nothing", "success", "failure"]
+PrecedingOutcome = Literal["nothing", "success", "failure"]
 """What came before an exception in the same run of its task: no request, or one with this outcome."""
 
 
-class Raised(msgspec.Struct, rename="camel"):
+class ExceptionTally(msgspec.Struct, rename="camel"):
     """The exceptions of one type that one task raised at one line."""
 
     type: str
@@ -36,7 +36,7 @@ class Raised(msgspec.Struct, rename="camel"):
     """The message of the first exception."""
     task: str
     """The qualified name of the task; empty outside tasks, as in `on_start` and in event listeners."""
-    after: After
+    after: PrecedingOutcome
     first_ns: int
     last_ns: int
     count: int = 1
@@ -78,7 +78,7 @@ class UsersReport(msgspec.Struct, frozen=True, rename="camel"):
     """What became of a load's users, with the exceptions and audits of their Locust file."""
 
     classes: tuple[UserClass, ...] = ()
-    exceptions: tuple[Raised, ...] = ()
+    exceptions: tuple[ExceptionTally, ...] = ()
     """Several may have the same type and line: one for each task, worker and `after`."""
     completed_tasks: tuple[str, ...] = ()
     """The tasks that ran to their end at least once."""

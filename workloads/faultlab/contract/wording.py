@@ -11,7 +11,7 @@ import msgspec
 from faultlab.contract.member import MemberEvent, Weight
 from faultlab.contract.run import RunEvent
 
-_WORDS: Final = {
+_TEMPLATES: Final = {
     "Started": "started",
     "RoleChanged": "is now {role} in term {term}",
     "LeaderLost": "lost its leader",
@@ -36,20 +36,20 @@ _WEIGHTS: Final[dict[str, Weight]] = {
 }
 
 
-def worded(event: MemberEvent) -> MemberEvent:
+def add_missing_message(event: MemberEvent) -> MemberEvent:
     """Returns the event unchanged if it has a message, and otherwise with a message and a weight for its
     type.
     """
     if event.message:
         return event
     sentence = (
-        f"{event.member} {_WORDS.get(event.type, event.type).format_map(msgspec.structs.asdict(event))}"
+        f"{event.member} {_TEMPLATES.get(event.type, event.type).format_map(msgspec.structs.asdict(event))}"
     )
     message = f"{sentence} ({event.detail})" if event.detail else sentence
     return msgspec.structs.replace(event, message=message, weight=_WEIGHTS.get(event.type, "news"))
 
 
-def weighed(event: RunEvent) -> RunEvent:
+def add_missing_weight(event: RunEvent) -> RunEvent:
     """Returns the run's event unchanged if it has a weight, and otherwise with the weight for its type."""
     if event.weight is not None:
         return event

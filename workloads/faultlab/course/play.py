@@ -39,7 +39,7 @@ def contents() -> Contents:
     lessons.sort(key=lambda lesson: lesson.order)
     chapters: list[Section] = []
     for chapter in outline().chapters:
-        entries = tuple(_entry(lesson) for lesson in lessons if lesson.chapter == chapter.name)
+        entries = tuple(_build_entry(lesson) for lesson in lessons if lesson.chapter == chapter.name)
         chapters.append(Section(name=chapter.name, title=chapter.title, lessons=entries))
     names = {lesson.name for lesson in lessons}
     return Contents(
@@ -243,7 +243,7 @@ def _objection(reader: _Reader, answer: Expectation) -> list[str]:
     return paragraphs
 
 
-def _entry(lesson: Lesson) -> Entry:
+def _build_entry(lesson: Lesson) -> Entry:
     return Entry(
         name=lesson.name,
         title=lesson.title,

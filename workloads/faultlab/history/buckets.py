@@ -23,20 +23,20 @@ T = TypeVar("T")
 Extent = tuple[int, int]
 """The offset and length of a block of operations in the file."""
 
-BATCH = 20_000
+BATCH_SIZE = 20_000
 """The number of operations that are sorted into buckets at once."""
 MAX_GROUP_BUCKETS = 256
-WORKERS_BYTES = 700 << 20
+MAX_WORKERS_BYTES = 700 << 20
 """The memory for all workers together. Large buckets get fewer workers."""
 _WORKER_BYTES = 30 << 20
 _OPERATION_BYTES = 1_400
 """The memory that one operation takes, including its share of a search."""
 
 
-def batches(operations: Iterable[Operation]) -> Iterator[list[Operation]]:
+def split_into_batches(operations: Iterable[Operation]) -> Iterator[list[Operation]]:
     """Splits a stream into lists of `BATCH_SIZE` operations, and reports progress."""
     stream, count = iter(operations), 0
-    while batch := list(islice(stream, BATCH)):
+    while batch := list(islice(stream, BATCH_SIZE)):
         yield batch
         count += len(batch)
         report_progress(f"{count:,} operations read")
@@ -95,7 +95,7 @@ class Buckets:
         return starmap(Operation, marshal.loads(data))
 
 
-class Groups(Buckets):
+class GroupedBuckets(Buckets):
     """Keeps the operations of each key, or of another kind of group, together in one bucket."""
 
     def __init__(
@@ -106,7 +106,7 @@ class Groups(Buckets):
         self.uncertain = False
         """Whether the times of any operation were widened."""
         self._by = by
-        for batch in batches(operations):
+        for batch in split_into_batches(operations):
             self.add(batch)
 
     def add(self, batch: Sequence[Operation]) -> list[Extent]:
@@ -123,10 +123,10 @@ class Groups(Buckets):
         self.uncertain |= not {operation.widened for operation in batch} <= {(0, 0)}
         return [self.append(bucket, operations) for bucket, operations in split.items()]
 
-    def workers(self, cores: int) -> int:
+    def count_workers(self, cores: int) -> int:
         """Returns how many of the largest buckets fit in memory at once; between 1 and `cores`."""
         needs = [_WORKER_BYTES + _OPERATION_BYTES * size for _, size in self.sizes.most_common(cores)]
-        while sum(needs) > WORKERS_BYTES:
+        while sum(needs) > MAX_WORKERS_BYTES:
             needs.pop()
         return max(1, len(needs))
 
@@ -140,7 +140,7 @@ class Groups(Buckets):
         order = sorted(buckets, key=lambda bucket: -self.sizes[bucket])
         total, done, results = sum(self.sizes[bucket] for bucket in order), 0, {}
         for bucket, result in parallel_map(
-            lambda number: function(self.load(number)), order, self.workers(cores)
+            lambda number: function(self.load(number)), order, self.count_workers(cores)
         ):
             results[bucket] = result
             done += self.sizes[bucket]

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-from faultlab.history.limits import MAX_DEPTH, finite_float
+from faultlab.history.limits import MAX_DEPTH, parse_finite_float
 
 _TOKEN = re.compile(
     r"""[\s,]*+(?:;[^\r\n]*+[\s,]*+)*
@@ -23,7 +23,7 @@ _DECIMAL = re.compile(r"[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?M?")
 _WORDS = {"nil": None, "true": True, "false": False}
 _ATOMS: dict[str, Any] = {}
 """Caches parsed short atoms, since a history has few distinct ones."""
-_MOST_ATOMS = 10_000
+_MAX_CACHED_ATOMS = 10_000
 _NO_ATOM = object()
 _DISCARDED = object()
 """Marks that the next element of a collection is discarded."""
@@ -32,8 +32,8 @@ _DISCARDED = object()
 class EdnError(ValueError):
     """Text that is not EDN, or that ends too early; `position` says where."""
 
-    def __init__(self, what: str, position: int) -> None:
-        super().__init__(what)
+    def __init__(self, message: str, position: int) -> None:
+        super().__init__(message)
         self.position = position
 
 
@@ -66,16 +66,16 @@ def parse(text: str, position: int = 0, string: Callable[[str], str] = str) -> t
                 if items and items[-1] is _DISCARDED:
                     raise EdnError("#_ is not followed by an element", position - 1)
                 opening, outer_items = outer.pop()
-                value = _map(items, position) if opening == "{" else items
+                value = _build_map(items, position) if opening == "{" else items
                 items = outer_items
             elif first == '"':
-                value = string(_string(token, position))
+                value = string(_parse_string(token, position))
             elif first == "#":
                 if token == "#_":
                     items.append(_DISCARDED)
                 continue
             else:
-                value = _atom(token)
+                value = _parse_atom(token)
         if items and items[-1] is _DISCARDED:
             items.pop()
         elif outer:
@@ -84,26 +84,26 @@ def parse(text: str, position: int = 0, string: Callable[[str], str] = str) -> t
             return value, position
 
 
-def _map(items: list[Any], position: int) -> dict[str, Any]:
+def _build_map(items: list[Any], position: int) -> dict[str, Any]:
     if len(items) % 2:
         raise EdnError("a map has a key without a value", position)
-    keys = [key if isinstance(key, str) else _key(key) for key in items[::2]]
+    keys = [key if isinstance(key, str) else _key_to_string(key) for key in items[::2]]
     return dict(zip(keys, items[1::2], strict=True))
 
 
-def _key(key: Any) -> str:
+def _key_to_string(key: Any) -> str:
     # The usual escape for a backslash would double the text each time that a map is the key of a map.
     return json.dumps(key).replace("\\\\", "\\u005c")
 
 
-def _string(token: str, position: int) -> str:
+def _parse_string(token: str, position: int) -> str:
     try:
         return str(json.loads(token, strict=False))
     except json.JSONDecodeError as error:
         raise EdnError(f"the string {token[:40]} has an invalid escape", position) from error
 
 
-def _atom(token: str) -> Any:
+def _parse_atom(token: str) -> Any:
     if token[0] == ":":
         value: Any = token[1:]
     elif token in _WORDS:
@@ -111,9 +111,9 @@ def _atom(token: str) -> Any:
     elif _INTEGER.fullmatch(token):
         value = int(token.rstrip("N"))
     elif _DECIMAL.fullmatch(token):
-        value = finite_float(token.rstrip("M"))
+        value = parse_finite_float(token.rstrip("M"))
     else:
         value = token
-    if len(token) < 10 and len(_ATOMS) < _MOST_ATOMS:
+    if len(token) < 10 and len(_ATOMS) < _MAX_CACHED_ATOMS:
         _ATOMS[token] = value
     return value

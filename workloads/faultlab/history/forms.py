@@ -10,7 +10,7 @@ from typing import Any, BinaryIO
 from faultlab.history import edn, limits, transactions
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import NEMESIS
-from faultlab.history.steps import keys_in
+from faultlab.history.steps import list_keys
 
 Record = tuple[int, dict[str, Any]]
 """A record's first line number and its fields."""
@@ -19,38 +19,38 @@ _Parser = Callable[[str, int], tuple[Any, int]]
 """Parses the element at a position of a text, and returns it with the position after it."""
 
 _EDN = re.compile(rb"[\s,\[(]*(?:\{\s*:|#|;|\(|\{\s*\})")
-_LOGGED = re.compile(
+_LOG_LINE = re.compile(
     r"(?:^|.*?\s)(?P<process>\d+|:[\w.-]+)\s+:(?P<type>invoke|ok|fail|info)\s+:(?P<f>[^\s,]+)(?:\s+(?P<rest>.*))?$"
 )
-_LOG = re.compile(
+_LOG_START = re.compile(
     rb"(?:^|\s)(?:\d+|:[\w.-]+)\s+:(?:invoke|ok|fail|info)\s+:\S|^\S*[ \t]*(?:INFO|WARN)\s+\S*jepsen", re.M
 )
-_WHOLE = re.compile(rb"[^\n]*\}[\s,]*(?:\n|$)")
+_WHOLE_OBJECT_LINE = re.compile(rb"[^\n]*\}[\s,]*(?:\n|$)")
 """A line that may be a whole object."""
-_PIECE_BYTES = 1 << 16
-_ENTRIES = ("process", "type", "f", "key", "value", "time", "error", "index", "session")
-_BETWEEN = re.compile(r"(?:[\s,]+|;[^\r\n]*[\r\n])*")
+_CHUNK_BYTES = 1 << 16
+_EVENT_FIELDS = ("process", "type", "f", "key", "value", "time", "error", "index", "session")
+_SEPARATORS = re.compile(r"(?:[\s,]+|;[^\r\n]*[\r\n])*")
 _JEPSENS_BINARY = b"JEPSEN"
 
 
-def reader_of(head: bytes) -> Callable[[BinaryIO], Iterator[Record]] | None:
+def choose_parser(head: bytes) -> Callable[[BinaryIO], Iterator[Record]] | None:
     """Picks the parser for a text from its first bytes; None for JSON lines.
 
     Raises HistoryError for Jepsen's binary format.
     """
     if head.startswith(_JEPSENS_BINARY):
         raise HistoryError("it is Jepsen's binary file; its history is in history.edn, in the same folder")
-    if transactions.STARTS.match(head):
-        return lambda stream: transactions.transaction_records(numbered_lines(stream))
+    if transactions.FORMAT_START.match(head):
+        return lambda stream: transactions.parse_transaction_records(numbered_lines(stream))
     if _EDN.match(head):
-        return edn_records
+        return parse_edn_records
     text = head.lstrip()
     if b"\r" in text and b"\n" not in text:
-        return json_records  # the line endings of classic Mac OS
-    if text[:1] == b"[" or (text[:1] == b"{" and not _WHOLE.match(text)):
-        return json_records
-    if text[:1] != b"{" and _LOG.search(head):
-        return logged_records
+        return parse_json_records  # the line endings of classic Mac OS
+    if text[:1] == b"[" or (text[:1] == b"{" and not _WHOLE_OBJECT_LINE.match(text)):
+        return parse_json_records
+    if text[:1] != b"{" and _LOG_START.search(head):
+        return parse_log_records
     return None
 
 
@@ -61,13 +61,13 @@ def numbered_lines(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
     """
     for number, line in enumerate(iter(partial(stream.readline, limits.MAX_EVENT_BYTES + 1), b""), start=1):
         if len(line) > limits.MAX_EVENT_BYTES:
-            raise not_an_event(number, limits.TOO_LARGE)
+            raise build_event_error(number, limits.TOO_LARGE)
         yield number, line
 
 
-def json_records(stream: BinaryIO) -> Iterator[Record]:
+def parse_json_records(stream: BinaryIO) -> Iterator[Record]:
     """Parses JSON objects that are separated by commas or spaces, or are in one array."""
-    decoder = json.JSONDecoder(parse_constant=_refuse_constant, parse_float=limits.finite_float)
+    decoder = json.JSONDecoder(parse_constant=_refuse_constant, parse_float=limits.parse_finite_float)
 
     def parse(text: str, position: int) -> tuple[Any, int]:
         try:
@@ -75,19 +75,19 @@ def json_records(stream: BinaryIO) -> Iterator[Record]:
         except json.JSONDecodeError as error:
             raise edn.EdnError(f"JSON is malformed: {error.msg}", error.pos) from error
 
-    return transactions.with_invocations(_elements(stream, parse))
+    return transactions.add_implied_invocations(_parse_elements(stream, parse))
 
 
-def edn_records(stream: BinaryIO) -> Iterator[Record]:
+def parse_edn_records(stream: BinaryIO) -> Iterator[Record]:
     """Parses EDN maps, one after the other or in one vector or list. Unknown entries of a map are ignored."""
-    return transactions.with_invocations(_edn_elements(stream))
+    return transactions.add_implied_invocations(_parse_edn_elements(stream))
 
 
 class _Quoted(str):
     """Text that was a quoted string in EDN, as opposed to a keyword."""
 
 
-def _edn_elements(stream: BinaryIO) -> Iterator[Record]:
+def _parse_edn_elements(stream: BinaryIO) -> Iterator[Record]:
     """Yields the records of an EDN text, with only the fields that an event can have.
 
     Raises HistoryError if both `:x` and `"x"` are keys, since both are read as the text x.
@@ -100,36 +100,36 @@ def _edn_elements(stream: BinaryIO) -> Iterator[Record]:
         has_strings = True
         return _Quoted(text)
 
-    for line, element in _elements(stream, partial(edn.parse, string=mark_as_quoted)):
-        record = {name: element[name] for name in _ENTRIES if name in element}
-        keys = [("key", record.get("key")), *keys_in(record.get("value"))]
+    for line, element in _parse_elements(stream, partial(edn.parse, string=mark_as_quoted)):
+        record = {name: element[name] for name in _EVENT_FIELDS if name in element}
+        keys = [("key", record.get("key")), *list_keys(record.get("value"))]
         for role, key in keys if record.get("process") != NEMESIS else ():
             if isinstance(key, str) and kinds.setdefault((role, key), type(key)) is not type(key):
-                raise two_keys(line, key, f":{key}")
+                raise build_ambiguous_key_error(line, key, f":{key}")
         if has_strings:
             record, has_strings = json.loads(json.dumps(record)), False  # msgspec takes no subclass of str
         yield line, record
 
 
-def logged_records(stream: BinaryIO) -> Iterator[Record]:
+def parse_log_records(stream: BinaryIO) -> Iterator[Record]:
     """Parses lines such as `INFO  jepsen.util - 0 :invoke :read nil`, and skips all others."""
     for number, line in numbered_lines(stream):
-        match = _LOGGED.match(line.decode(errors="replace").rstrip())
+        match = _LOG_LINE.match(line.decode(errors="replace").rstrip())
         if match is None:
             continue
         try:
-            record = {"process": _process(match["process"]), "type": match["type"], "f": match["f"]}
+            record = {"process": _parse_process(match["process"]), "type": match["type"], "f": match["f"]}
             if match["rest"]:
                 record["value"], end = edn.parse(match["rest"])
                 record["error"] = match["rest"][end:].strip() or None
         except edn.EdnError as error:
-            raise not_an_event(number, f"the value of the operation: {error}") from error
+            raise build_event_error(number, f"the value of the operation: {error}") from error
         except (RecursionError, ValueError) as error:
-            raise _past_limit(number, error) from error
+            raise _build_limit_error(number, error) from error
         yield number, record
 
 
-def _process(text: str) -> int | str:
+def _parse_process(text: str) -> int | str:
     return text[1:] if text.startswith(":") else int(text)
 
 
@@ -154,7 +154,7 @@ class _Buffer:
     def next_character(self) -> str:
         """Skips spaces, commas and comments, and returns what follows; "" if nothing more is in memory."""
         text, position = self.text, self.position
-        match = _BETWEEN.match(text, position)
+        match = _SEPARATORS.match(text, position)
         self.position = start = match.end() if match else position
         self.line += text.count("\n", position, start)
         return text[start : start + 1]
@@ -168,22 +168,22 @@ class _Buffer:
             self.text += self._decoder.decode(chunk, final=not self.has_more)
         except UnicodeDecodeError as error:
             line = self.line + self.text.count("\n") + error.object.count(b"\n", 0, error.start)
-            raise not_an_event(line, not_utf8(error.object[error.start])) from error
+            raise build_event_error(line, describe_invalid_utf8(error.object[error.start])) from error
         if not self.has_more and self.text.startswith(";"):
             self.text += "\n"  # ends a comment on the last line
 
     def read_rest_of_element(self) -> None:
         """Reads more of an element that is cut off. Raises HistoryError if it is too large."""
-        if self.remaining < _PIECE_BYTES:
-            self.read(_PIECE_BYTES)
+        if self.remaining < _CHUNK_BYTES:
+            self.read(_CHUNK_BYTES)
             return
         self.read(limits.MAX_EVENT_BYTES)  # all at once, or it would be parsed again for each chunk
         encoded = self.text.encode()
         if len(encoded) > limits.MAX_EVENT_BYTES and not limits.is_closed(encoded[: limits.MAX_EVENT_BYTES]):
-            raise not_an_event(self.line, f"{limits.TOO_LARGE}, or lacks a closing bracket or quote")
+            raise build_event_error(self.line, f"{limits.TOO_LARGE}, or lacks a closing bracket or quote")
 
 
-def _elements(stream: BinaryIO, parse: _Parser) -> Iterator[Record]:
+def _parse_elements(stream: BinaryIO, parse: _Parser) -> Iterator[Record]:
     """Yields the text's elements, which may be in one pair of brackets, without reading all of it at once."""
     buffer, in_brackets = _Buffer(stream), False
     while True:
@@ -199,9 +199,9 @@ def _elements(stream: BinaryIO, parse: _Parser) -> Iterator[Record]:
             else:
                 buffer.read_rest_of_element()
         elif buffer.has_more:
-            buffer.read(_PIECE_BYTES)
+            buffer.read(_CHUNK_BYTES)
         elif character:
-            raise not_an_event(buffer.line, f"found {character} where an operation should be")
+            raise build_event_error(buffer.line, f"found {character} where an operation should be")
         else:
             return
 
@@ -215,31 +215,31 @@ def _parse_element(buffer: _Buffer, parse: _Parser) -> Record | None:
         if buffer.has_more and buffer.remaining <= limits.MAX_EVENT_BYTES:
             return None
         line += text.count("\n", start, min(error.position, len(text)))
-        raise not_an_event(line, str(error)) from error
+        raise build_event_error(line, str(error)) from error
     except (RecursionError, ValueError) as error:
-        raise _past_limit(line, error) from error
+        raise _build_limit_error(line, error) from error
     if end - start > 2 * limits.MAX_DEPTH:
         _check_limits(line, text[start:end].encode())
     if not isinstance(element, dict):
-        raise not_an_event(line, f"found {json.dumps(element)[:80]} where an operation should be")
+        raise build_event_error(line, f"found {json.dumps(element)[:80]} where an operation should be")
     buffer.position, buffer.line = end, line + text.count("\n", start, end)
     return line, element
 
 
 def _check_limits(line: int, element: bytes) -> None:
     if len(element) > limits.MAX_EVENT_BYTES:
-        raise not_an_event(line, limits.TOO_LARGE)
-    if limits.too_deep(element):
-        raise not_an_event(line, limits.TOO_DEEP)
+        raise build_event_error(line, limits.TOO_LARGE)
+    if limits.is_too_deep(element):
+        raise build_event_error(line, limits.TOO_DEEP)
 
 
-def _past_limit(line: int, error: RecursionError | ValueError) -> HistoryError:
-    return not_an_event(
+def _build_limit_error(line: int, error: RecursionError | ValueError) -> HistoryError:
+    return build_event_error(
         line, limits.TOO_DEEP if isinstance(error, RecursionError) else limits.TOO_MANY_DIGITS
     )
 
 
-def not_utf8(byte: int) -> str:
+def describe_invalid_utf8(byte: int) -> str:
     """Returns the error message for an invalid UTF-8 byte."""
     return f"byte {byte:#04x} is not UTF-8; save the file as UTF-8"
 
@@ -248,12 +248,12 @@ def _refuse_constant(name: str) -> Any:
     raise edn.EdnError(f"JSON is malformed: {name} is not allowed", 0)
 
 
-def two_keys(line: int, text: str | None, other: str | None) -> HistoryError:
+def build_ambiguous_key_error(line: int, text: str | None, other: str | None) -> HistoryError:
     """Builds the error for a key that is written both as a string and in another way."""
     reason = f'both "{text}" and {other} are keys in this history; always write a key the same way'
-    return not_an_event(line, reason)
+    return build_event_error(line, reason)
 
 
-def not_an_event(line: int, why: str) -> HistoryError:
+def build_event_error(line: int, reason: str) -> HistoryError:
     """Builds the error for a line that is not an event."""
-    return HistoryError(f"line {line}: not a history event: {why}")
+    return HistoryError(f"line {line}: not a history event: {reason}")

@@ -12,7 +12,7 @@ from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS
 
 
-def in_index_order(entries: Iterable[tuple[int, Event, Any]]) -> list[tuple[int, Event]]:
+def sort_by_index(entries: Iterable[tuple[int, Event, Any]]) -> list[tuple[int, Event]]:
     """Maps (line, event, index) to (line, event), sorted by index and with strictly increasing times.
 
     Times are raised as little as possible. Nothing changes unless each client event has its own index.

@@ -12,7 +12,7 @@ _WITHOUT_ARGUMENT = ("read", "get", "acquire", "release", "incr")
 """Operations invoked without an argument, for which `[key, null]` can only be a tuple."""
 
 
-def with_keys(operations: Sequence[Operation]) -> Sequence[Operation]:
+def extract_keys(operations: Sequence[Operation]) -> Sequence[Operation]:
     """Moves keys from tuple values to `key`; operations without tuples are returned unchanged."""
     return list(split_tuples(operations)) if has_tuples(operations) else operations
 
@@ -20,7 +20,7 @@ def with_keys(operations: Sequence[Operation]) -> Sequence[Operation]:
 def split_tuples(operations: Iterable[Operation]) -> Iterator[Operation]:
     """Moves each operation's key from its tuple to `key`. Raises HistoryError."""
     names: dict[str, Any] = {}
-    return (_split(operation, names) for operation in operations)
+    return (_split_tuple(operation, names) for operation in operations)
 
 
 def has_tuples(operations: Iterable[Operation]) -> bool:
@@ -54,7 +54,7 @@ def _may_be_tuple(operation: Operation) -> bool:
     return operation.f != "cas" or (isinstance(value[1], list) and len(value[1]) == 2)
 
 
-def _split(operation: Operation, names: dict[str, Any]) -> Operation:
+def _split_tuple(operation: Operation, names: dict[str, Any]) -> Operation:
     key, value = operation.value
     name = str(key)
     if type(names.setdefault(name, key)) is not type(key):

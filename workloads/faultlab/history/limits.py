@@ -29,14 +29,14 @@ _STEPS: Final = bytes.maketrans(b"[{(]})", b"\x01\x01\x01\xff\xff\xff")
 _NO_BRACKETS: Final = bytes(set(range(256)) - set(b"[{(]})"))
 
 
-def finite_float(text: str) -> float:
+def parse_finite_float(text: str) -> float:
     """Parses a float. Raises ValueError on overflow, since all such numbers would compare as equal."""
     if math.isinf(value := float(text)):
         raise ValueError(TOO_MANY_DIGITS)
     return value
 
 
-def too_deep(text: bytes, levels: int = MAX_DEPTH) -> bool:
+def is_too_deep(text: bytes, levels: int = MAX_DEPTH) -> bool:
     """Whether the first collection of a JSON or EDN text is nested deeper than `levels`."""
     if len(text.translate(None, _NO_BRACKETS)) <= levels:
         return False

@@ -16,7 +16,7 @@ from typing import Any, Literal
 import msgspec
 
 from faultlab.history.events import Event, HistoryError, ImpliedInvocation
-from faultlab.history.steps import has_steps, in_elles_form
+from faultlab.history.steps import has_steps, to_elle_format
 
 Outcome = Literal["ok", "fail", "info"]
 
@@ -30,10 +30,10 @@ READS = frozenset({"read", "get", "poll", "dequeue"})
 REQUEST = "request"
 """The `f` of a request to a service. Its key is the endpoint, and its result the status code."""
 
-UNEQUAL = "the value was another"
+CAS_MISMATCH = "the value was another"
 """The error of a cas that did not swap, because the key held a value other than the expected one."""
 
-_CERTAIN = (0, 0)
+_NOT_WIDENED = (0, 0)
 
 
 class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True, gc=False):
@@ -71,7 +71,7 @@ class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True,
     error: str | None = None
     completion: int | None = None
     """Number of the completion among the history's events."""
-    widened: tuple[int, int] = _CERTAIN
+    widened: tuple[int, int] = _NOT_WIDENED
     """How many nanoseconds `start` was moved back and `end` forward for the uncertainty of the clocks."""
     intended: int | None = None
     """The scheduled start under a constant rate, if recorded."""
@@ -153,7 +153,7 @@ def stream_operations(events: Iterable[Event], *, ignore: Container[str] = ()) -
                 watchers.setdefault(process, number)
                 continue
         if process in retired_at or now < last_time.get(process, now) or event.uncertainty_ns < 0:
-            problem = _out_of_turn(event, retired_at.get(process), last_time.get(process, now))
+            problem = _explain_invalid_event(event, retired_at.get(process), last_time.get(process, now))
             break
         last_time[process] = now
         if kind == "invoke":
@@ -172,7 +172,7 @@ def stream_operations(events: Iterable[Event], *, ignore: Container[str] = ()) -
             break
         index, invoke = open_invocations[process]
         if invoke.f != event.f or invoke.key != event.key:
-            problem = f"completes {_what(event)}, but event {index} invoked {_what(invoke)}"
+            problem = f"completes {_describe_call(event)}, but event {index} invoked {_describe_call(invoke)}"
             break
         del open_invocations[process]
         plain = invoke.key is not None and not (type(invoke.value) is list and has_steps(invoke.value))
@@ -180,29 +180,29 @@ def stream_operations(events: Iterable[Event], *, ignore: Container[str] = ()) -
             # The common case of `_build_operation`, inlined for speed.
             yield Operation(
                 index, process, invoke.f, invoke.key, invoke.value, event.value, "ok", invoke.time, now,
-                invoke.member, event.error, number, _CERTAIN, invoke.intended, None,
+                invoke.member, event.error, number, _NOT_WIDENED, invoke.intended, None,
                 event.member or invoke.member, event.term, invoke.session, event.version, invoke.model,
             )  # fmt: skip
             continue
         if kind == "info":
             retired_at[process] = number
-        yield _operation(index, invoke, number, event)
-    yield from (_operation(index, invoke, None, None) for index, invoke in open_invocations.values())
+        yield _build_operation(index, invoke, number, event)
+    yield from (_build_operation(index, invoke, None, None) for index, invoke in open_invocations.values())
     if problem:
-        raise _broken(number, event, problem)
+        raise _build_malformed_error(number, event, problem)
 
 
-def _what(event: Event) -> str:
+def _describe_call(event: Event) -> str:
     return repr(event.f) if event.key is None else f"{event.f} {event.key!r}"
 
 
-def _out_of_turn(event: Event, gone_at: int | None, last_time: int) -> str:
+def _explain_invalid_event(event: Event, retired_at: int | None, last_time: int) -> str:
     """Says why an event is invalid: its process already ended with `info`, its time runs backwards, or its
     uncertainty is negative.
     """
-    if gone_at is not None:
+    if retired_at is not None:
         return (
-            f"its operation ended as info at event {gone_at}, so the process must never appear again; give "
+            f"its operation ended as info at event {retired_at}, so the process must never appear again; give "
             f"its client a new {'name' if isinstance(event.process, str) else 'number'}"
         )
     if event.time < last_time:
@@ -210,11 +210,13 @@ def _out_of_turn(event: Event, gone_at: int | None, last_time: int) -> str:
     return f"uncertaintyNs is {event.uncertainty_ns}; it must be 0 or more"
 
 
-def _operation(number: int, invoke: Event, completed_at: int | None, completion: Event | None) -> Operation:
+def _build_operation(
+    number: int, invoke: Event, completed_at: int | None, completion: Event | None
+) -> Operation:
     outcome: Outcome = "info"
     end = result = error = given_up = term = version = None
     member = invoke.member
-    widened = _CERTAIN
+    widened = _NOT_WIDENED
     if invoke.uncertainty_ns:
         widened = (invoke.uncertainty_ns, 0)
     if completion is not None and completion.type != "invoke":
@@ -232,7 +234,7 @@ def _operation(number: int, invoke: Event, completed_at: int | None, completion:
             result = completion.value
     f, value = invoke.f, invoke.value
     if invoke.model is None and (has_steps(value) or (invoke.key is None and has_steps(result))):
-        f, value, result = "txn", in_elles_form(value), in_elles_form(result)
+        f, value, result = "txn", to_elle_format(value), to_elle_format(result)
     return Operation(
         number, invoke.process, f, invoke.key, value, result, outcome,
         invoke.time - invoke.uncertainty_ns, end, invoke.member, error, completed_at, widened,
@@ -240,6 +242,6 @@ def _operation(number: int, invoke: Event, completed_at: int | None, completion:
     )  # fmt: skip
 
 
-def _broken(number: int, event: Event, why: str) -> HistoryError:
+def _build_malformed_error(number: int, event: Event, reason: str) -> HistoryError:
     what = f"{event.type} {event.f}" + (f" {event.key}" if event.key is not None else "")
-    return HistoryError(f"event {number} (process {event.process}, {what}): {why}", number)
+    return HistoryError(f"event {number} (process {event.process}, {what}): {reason}", number)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-def usable_cores() -> int:
+def count_usable_cores() -> int:
     """Returns the number of workers that can run at once; 1 on platforms where forking is not safe."""
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else 1
 

@@ -19,7 +19,7 @@ _listener: ContextVar[_Listener | None] = ContextVar("progress", default=None)
 
 
 @contextmanager
-def showing_progress(show: Callable[[str], object]) -> Iterator[None]:
+def show_progress(show: Callable[[str], object]) -> Iterator[None]:
     """Within the block, calls `show` with a message at most once in INTERVAL_S."""
     token = _listener.set(_Listener(show, time.monotonic()))
     try:

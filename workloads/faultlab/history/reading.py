@@ -16,12 +16,19 @@ import msgspec
 
 from faultlab.history import limits
 from faultlab.history.events import Event, HistoryError, ImpliedInvocation
-from faultlab.history.forms import edn_records, not_an_event, not_utf8, numbered_lines, reader_of, two_keys
-from faultlab.history.indexed import in_index_order
+from faultlab.history.forms import (
+    build_ambiguous_key_error,
+    build_event_error,
+    choose_parser,
+    describe_invalid_utf8,
+    numbered_lines,
+    parse_edn_records,
+)
+from faultlab.history.indexed import sort_by_index
 from faultlab.history.operations import NEMESIS
-from faultlab.history.source import DAMAGED, open_plain
-from faultlab.history.steps import keys_in
-from faultlab.history.transactions import Implied, ShortForms
+from faultlab.history.source import DECOMPRESSION_ERRORS, open_plain
+from faultlab.history.steps import list_keys
+from faultlab.history.transactions import ImpliedRecord, ShortFormExpander
 
 _decoder = msgspec.json.Decoder(Event)
 _TYPES = ("invoke", "ok", "fail", "info")
@@ -69,107 +76,112 @@ class HistoryReader:
         try:
             with open_plain(self._path) as stream:
                 shift, count, implied = 0, 0, False
-                for line, event in self._events(stream):
+                for line, event in self._parse_events(stream):
                     count += not implied
                     implied = type(event) is ImpliedInvocation
                     if type(event.value) is list and event.key is None and event.process != NEMESIS:
                         self._check_steps(line, event.value)
                     if abs(event.time) + event.uncertainty_ns > limits.MAX_TIME_NS:
-                        raise not_an_event(line, limits.TIME_OUT_OF_RANGE)
+                        raise build_event_error(line, limits.TIME_OUT_OF_RANGE)
                     if line - count != shift:
                         shift = line - count
                         self._shifts.append((count, shift))
                     if not self.has_success:
                         self.has_success = event.type == "ok" and event.process != "nemesis"
                     yield event
-        except DAMAGED as error:
+        except DECOMPRESSION_ERRORS as error:
             raise HistoryError(f"{self.name}: the compressed file is cut off or damaged: {error}") from error
         except HistoryError as error:
             separator = ", " if str(error).startswith("line ") else ": "
             raise HistoryError(f"{self.name}{separator}{error}") from error
 
-    def _events(self, stream: io.BufferedReader) -> Iterator[tuple[int, Event]]:
-        read = reader_of(stream.peek())
+    def _parse_events(self, stream: io.BufferedReader) -> Iterator[tuple[int, Event]]:
+        read = choose_parser(stream.peek())
         if read is None:
-            yield from self._lines(stream)
-        elif read is edn_records:
-            yield from in_index_order(
-                (line, self._event(line, record), record.get("index")) for line, record in read(stream)
+            yield from self._parse_json_lines(stream)
+        elif read is parse_edn_records:
+            yield from sort_by_index(
+                (line, self._convert_record(line, record), record.get("index"))
+                for line, record in read(stream)
             )
         else:
             for line, record in read(stream):
-                yield line, self._event(line, record)
+                yield line, self._convert_record(line, record)
 
-    def _lines(self, stream: io.BufferedReader) -> Iterator[tuple[int, Event]]:
+    def _parse_json_lines(self, stream: io.BufferedReader) -> Iterator[tuple[int, Event]]:
         decode, keys = _decoder.decode, self._keys
-        short_forms = ShortForms()
+        short_forms = ShortFormExpander()
         for number, line in numbered_lines(stream):
-            if len(line) > 2 * limits.MAX_DEPTH and limits.too_deep(line):
-                raise not_an_event(number, limits.TOO_DEEP)
+            if len(line) > 2 * limits.MAX_DEPTH and limits.is_too_deep(line):
+                raise build_event_error(number, limits.TOO_DEEP)
             try:
                 event = decode(line)
             except (msgspec.DecodeError, UnicodeDecodeError) as error:
-                for record in short_forms.expand(_record(number, line, error)) if line.strip() else ():
-                    yield number, self._event(number, record)
+                for record in (
+                    short_forms.expand(_parse_lenient_line(number, line, error)) if line.strip() else ()
+                ):
+                    yield number, self._convert_record(number, record)
                 continue
             if self._clock is not int:
                 self._check_clock(number, event.time)
             if event.key in self._numbered_keys:
-                raise two_keys(number, event.key, event.key)
+                raise build_ambiguous_key_error(number, event.key, event.key)
             keys.add(event.key)
-            short_forms.invoked = True
+            short_forms.has_invocations = True
             yield number, event
 
-    def _event(self, line: int, record: dict[str, Any]) -> Event:
+    def _convert_record(self, line: int, record: dict[str, Any]) -> Event:
         """Validates a record and converts it to an event. Raises HistoryError."""
         try:
             msgspec.json.encode(record)
         except UnicodeEncodeError as invalid:
-            raise not_an_event(line, "a string has half a surrogate pair, which is not Unicode") from invalid
+            raise build_event_error(
+                line, "a string has half a surrogate pair, which is not Unicode"
+            ) from invalid
         process, kind, f = (record.get(name) for name in ("process", "type", "f"))
         if isinstance(process, float) and process.is_integer():
             process = int(process)  # pandas writes floats if a column has gaps
         if isinstance(process, bool) or not isinstance(process, int | str):
-            raise _wrong(line, record, "process", "the number or name of the client, as in 3")
+            raise _build_field_error(line, record, "process", "the number or name of the client, as in 3")
         if kind not in _TYPES:
-            raise _wrong(line, record, "type", "invoke, ok, fail or info")
+            raise _build_field_error(line, record, "type", "invoke, ok, fail or info")
         if not isinstance(f, str):
-            raise _wrong(line, record, "f", "what the operation does, as in read")
+            raise _build_field_error(line, record, "f", "what the operation does, as in read")
         error = record.get("error")
         event = {
             "key": None, "value": None, **record, "process": process,
-            "time": self._time(line, process, record.get("time")),
+            "time": self._normalize_time(line, process, record.get("time")),
             "error": error if error is None or isinstance(error, str) else _as_json(error),
         }  # fmt: skip
-        event["key"] = self._key(line, event["key"])
+        event["key"] = self._normalize_key(line, event["key"])
         try:
-            return msgspec.convert(event, ImpliedInvocation if type(record) is Implied else Event)
+            return msgspec.convert(event, ImpliedInvocation if type(record) is ImpliedRecord else Event)
         except msgspec.ValidationError as refused:
-            raise not_an_event(line, str(refused)) from refused
+            raise build_event_error(line, str(refused)) from refused
 
-    def _key(self, line: int, key: Any) -> str | None:
+    def _normalize_key(self, line: int, key: Any) -> str | None:
         """Returns the key as a string or None.
 
         Raises HistoryError if it is written both as a string and otherwise.
         """
         if key is None or isinstance(key, str):
             if key in self._numbered_keys:
-                raise two_keys(line, key, key)
+                raise build_ambiguous_key_error(line, key, key)
             self._keys.add(key)
             return key
         text = _as_json(key)
         if text in self._keys:
-            raise two_keys(line, text, text)
+            raise build_ambiguous_key_error(line, text, text)
         self._numbered_keys.add(text)
         return text
 
     def _check_steps(self, line: int, value: list[Any]) -> None:
-        for role, key in keys_in(value):
+        for role, key in list_keys(value):
             is_text = type(key) is str
             if self._step_keys.setdefault((role, str(key)), is_text) != is_text:
-                raise two_keys(line, str(key), str(key))
+                raise build_ambiguous_key_error(line, str(key), str(key))
 
-    def _time(self, line: int, process: int | str, time: Any) -> int:
+    def _normalize_time(self, line: int, process: int | str, time: Any) -> int:
         """Returns a record's time in nanoseconds.
 
         In a history without times, the order of lines gives the times.
@@ -178,12 +190,12 @@ class HistoryReader:
             return self._last_time
         if isinstance(time, str) and time.isdecimal():
             if len(time) > len(str(limits.MAX_TIME_NS)):
-                raise not_an_event(line, limits.TIME_OUT_OF_RANGE)
+                raise build_event_error(line, limits.TIME_OUT_OF_RANGE)
             time = int(time)  # JavaScript writes integers beyond 2 ** 53 as strings
         if isinstance(time, bool) or not isinstance(time, int | float | None):
-            raise _wrong(line, {"time": time}, "time", "nanoseconds as a whole number")
+            raise _build_field_error(line, {"time": time}, "time", "nanoseconds as a whole number")
         if time is not None and abs(time) > limits.MAX_TIME_NS:
-            raise not_an_event(line, limits.TIME_OUT_OF_RANGE)
+            raise build_event_error(line, limits.TIME_OUT_OF_RANGE)
         self._check_clock(line, time)
         if time is None:
             self._last_time += 1
@@ -196,7 +208,9 @@ class HistoryReader:
             self._clock = type(time)
         elif self._clock is not type(time):
             now, before = _CLOCKS[type(time)], _CLOCKS[self._clock]
-            raise not_an_event(line, f'"time" is {now}, and was {before} before; write whole nanoseconds')
+            raise build_event_error(
+                line, f'"time" is {now}, and was {before} before; write whole nanoseconds'
+            )
 
 
 def read_events(path: Path) -> Iterator[Event]:
@@ -207,7 +221,9 @@ def read_events(path: Path) -> Iterator[Event]:
     return iter(HistoryReader(path))
 
 
-def _record(number: int, line: bytes, error: msgspec.DecodeError | UnicodeDecodeError) -> dict[str, Any]:
+def _parse_lenient_line(
+    number: int, line: bytes, error: msgspec.DecodeError | UnicodeDecodeError
+) -> dict[str, Any]:
     """Parses the JSON object on a line that the strict decoder rejected with `error`.
 
     Allows trailing commas.
@@ -221,21 +237,23 @@ def _record(number: int, line: bytes, error: msgspec.DecodeError | UnicodeDecode
             record = msgspec.json.decode(_LAST_COMMA.sub(lambda match: match[1] or b"", text))
     except msgspec.DecodeError as malformed:
         if "out of range" in str(malformed):
-            raise not_an_event(number, limits.TOO_MANY_DIGITS) from error
+            raise build_event_error(number, limits.TOO_MANY_DIGITS) from error
         if not text.endswith(b"}") and text.startswith(b"{"):
             why = f"the line ends inside an object ({malformed}); if the recording was cut off, leave it out"
-            raise not_an_event(number, why) from error
-        raise not_an_event(number, f"{malformed} in {text[:80].decode(errors='replace')!r}") from error
+            raise build_event_error(number, why) from error
+        raise build_event_error(number, f"{malformed} in {text[:80].decode(errors='replace')!r}") from error
     except UnicodeDecodeError as malformed:
-        raise not_an_event(number, not_utf8(malformed.object[malformed.start])) from error
+        raise build_event_error(number, describe_invalid_utf8(malformed.object[malformed.start])) from error
     if not isinstance(record, dict):
-        raise not_an_event(number, f"found {_as_json(record)[:80]}; write one JSON object for each event")
+        raise build_event_error(
+            number, f"found {_as_json(record)[:80]}; write one JSON object for each event"
+        )
     return record
 
 
-def _wrong(line: int, record: dict[str, Any], name: str, what: str) -> HistoryError:
+def _build_field_error(line: int, record: dict[str, Any], name: str, expected: str) -> HistoryError:
     found = f'"{name}" is {_as_json(record[name])[:80]}' if name in record else f'there is no "{name}"'
-    return not_an_event(line, f"{found}; write {what}")
+    return build_event_error(line, f"{found}; write {expected}")
 
 
 def _as_json(value: Any) -> str:

@@ -15,15 +15,15 @@ from typing import Any, BinaryIO, cast
 from faultlab.history.events import HistoryError
 from faultlab.history.limits import MAX_COMPRESSION_LAYERS
 
-_PIECE_BYTES = 1 << 16
-_MARKS = (
+_CHUNK_BYTES = 1 << 16
+_BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF8, "utf-8"),
     (codecs.BOM_UTF32_LE, "utf-32-le"),
     (codecs.BOM_UTF32_BE, "utf-32-be"),
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
-DAMAGED = (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile)
+DECOMPRESSION_ERRORS = (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile)
 """The errors raised for a truncated or corrupt compressed file."""
 
 
@@ -31,41 +31,41 @@ DAMAGED = (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile)
 def open_plain(path: Path | None) -> Iterator[io.BufferedReader]:
     """Opens a file as a stream of uncompressed UTF-8, or standard input if `path` is None. Raises OSError."""
     if path is None:
-        yield _plain(sys.stdin.buffer)
+        yield _decode_stream(sys.stdin.buffer)
         return
     with path.open("rb") as file:
-        yield _plain(file)
+        yield _decode_stream(file)
 
 
-def _plain(stream: BinaryIO, layers: int = 0) -> io.BufferedReader:
+def _decode_stream(stream: BinaryIO, layers: int = 0) -> io.BufferedReader:
     """Decompresses the stream and converts it to UTF-8.
 
     `layers` counts the compression layers removed so far.
     """
     if layers > MAX_COMPRESSION_LAYERS:
         raise HistoryError(f"it has more layers of compression than the limit of {MAX_COMPRESSION_LAYERS}")
-    head = stream.read(_PIECE_BYTES)
-    whole = _buffered(_from(head, stream))
+    head = stream.read(_CHUNK_BYTES)
+    whole = _chunks_to_stream(_read_chunks(head, stream))
     if head.startswith(b"\x1f\x8b"):
-        return _plain(cast(BinaryIO, gzip.GzipFile(fileobj=whole)), layers + 1)
+        return _decode_stream(cast(BinaryIO, gzip.GzipFile(fileobj=whole)), layers + 1)
     if head.startswith(b"\x28\xb5\x2f\xfd"):
-        return _plain(_unpacked_zstd(whole), layers + 1)
+        return _decode_stream(_decompress_zstd(whole), layers + 1)
     if head.startswith(b"\xfd7zXZ\x00"):
-        return _plain(cast(BinaryIO, lzma.open(whole)), layers + 1)
+        return _decode_stream(cast(BinaryIO, lzma.open(whole)), layers + 1)
     if head.startswith(b"BZh"):
-        return _plain(cast(BinaryIO, bz2.open(whole)), layers + 1)
-    encoding, mark = _encoding(head)
+        return _decode_stream(cast(BinaryIO, bz2.open(whole)), layers + 1)
+    encoding, mark = _detect_encoding(head)
     if encoding == "utf-8":
         whole.read(mark)
         return whole
-    return _buffered(_recoded(_from(head[mark:], stream), encoding))
+    return _chunks_to_stream(_transcode_to_utf8(_read_chunks(head[mark:], stream), encoding))
 
 
-def _buffered(pieces: Iterator[bytes]) -> io.BufferedReader:
-    return io.BufferedReader(cast(io.RawIOBase, _Pieces(pieces)), _PIECE_BYTES)
+def _chunks_to_stream(pieces: Iterator[bytes]) -> io.BufferedReader:
+    return io.BufferedReader(cast(io.RawIOBase, _ChunkStream(pieces)), _CHUNK_BYTES)
 
 
-def _unpacked_zstd(stream: io.BufferedReader) -> BinaryIO:
+def _decompress_zstd(stream: io.BufferedReader) -> BinaryIO:
     try:
         # Imported late: the package may be missing, and few histories need it.
         if sys.version_info >= (3, 14):
@@ -81,20 +81,20 @@ def _unpacked_zstd(stream: io.BufferedReader) -> BinaryIO:
     def pieces() -> Iterator[bytes]:
         try:
             with zstd.open(stream) as unpacked:
-                while piece := unpacked.read(_PIECE_BYTES):
+                while piece := unpacked.read(_CHUNK_BYTES):
                     yield piece
         except zstd.ZstdError as error:
             raise HistoryError(f"the compressed file is cut off or damaged: {error}") from error
 
-    return _buffered(pieces())
+    return _chunks_to_stream(pieces())
 
 
-def _encoding(head: bytes) -> tuple[str, int]:
+def _detect_encoding(head: bytes) -> tuple[str, int]:
     """Returns the text's encoding and the length of its byte-order mark.
 
     UTF-16 without a mark is recognised by the zero bytes beside its first letters.
     """
-    for mark, encoding in _MARKS:
+    for mark, encoding in _BYTE_ORDER_MARKS:
         if head.startswith(mark):
             return encoding, len(mark)
     if len(head) >= 4 and head[0] and not head[1] and head[2] and not head[3]:
@@ -104,22 +104,22 @@ def _encoding(head: bytes) -> tuple[str, int]:
     return "utf-8", 0
 
 
-def _from(head: bytes, stream: BinaryIO) -> Iterator[bytes]:
+def _read_chunks(head: bytes, stream: BinaryIO) -> Iterator[bytes]:
     """Yields `head`, which was already read from the stream, and then the rest of the stream."""
     piece = head
     while piece:
         yield piece
-        piece = stream.read(_PIECE_BYTES)
+        piece = stream.read(_CHUNK_BYTES)
 
 
-def _recoded(pieces: Iterator[bytes], encoding: str) -> Iterator[bytes]:
+def _transcode_to_utf8(pieces: Iterator[bytes], encoding: str) -> Iterator[bytes]:
     decoder = codecs.getincrementaldecoder(encoding)("replace")
     for piece in pieces:
         yield decoder.decode(piece).encode()
     yield decoder.decode(b"", final=True).encode()
 
 
-class _Pieces(io.RawIOBase):
+class _ChunkStream(io.RawIOBase):
     """A readable raw stream over an iterator of byte chunks."""
 
     def __init__(self, pieces: Iterator[bytes]) -> None:

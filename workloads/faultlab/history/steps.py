@@ -23,7 +23,7 @@ def has_steps(value: Any) -> bool:
     return False
 
 
-def keys_in(value: Any) -> list[tuple[str, Any]]:
+def list_keys(value: Any) -> list[tuple[str, Any]]:
     """Returns a transaction's group and keys as written, as `("group", x)` and `("step", x)`; empty for other
     values.
     """
@@ -33,19 +33,19 @@ def keys_in(value: Any) -> list[tuple[str, Any]]:
     return groups + [("step", step[1]) for step in steps if type(step) is list and len(step) == 3]
 
 
-def in_elles_form(value: Any) -> Any:
+def to_elle_format(value: Any) -> Any:
     """Returns the steps with the functions `r`, `w` and `append`. Keys of a group become `group.key`."""
     if type(value) is not list:
         return value
     group, steps = value if _is_grouped(value) else (None, value)
-    return [_step(step, group) for step in steps]
+    return [_normalize_step(step, group) for step in steps]
 
 
 def _is_grouped(value: list[Any]) -> bool:
     return len(value) == 2 and isinstance(value[0], int | str) and type(value[1]) is list
 
 
-def _step(step: Any, group: int | str | None) -> Any:
+def _normalize_step(step: Any, group: int | str | None) -> Any:
     match step:
         case [str(f), key, value] if group is not None or f in ("read", "write"):
             return [_FUNCTIONS.get(f, f), key if group is None else f"{group}.{key}", value]

@@ -14,10 +14,10 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Any, TypeVar, cast, overload
 
-from faultlab.history.buckets import Groups, batches
+from faultlab.history.buckets import GroupedBuckets, split_into_batches
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import NEMESIS, Operation, stream_operations
-from faultlab.history.parallel import usable_cores
+from faultlab.history.parallel import count_usable_cores
 from faultlab.history.progress import report_progress
 from faultlab.history.reading import read_events
 from faultlab.history.time_index import SLOT_NS, TimeIndex
@@ -25,7 +25,7 @@ from faultlab.history.time_index import SLOT_NS, TimeIndex
 T = TypeVar("T")
 
 _START = attrgetter("start")
-_SHOWN_AT_ONCE = 250
+_CALLBACK_CHUNK_SIZE = 250
 """Few enough operations to be still in the processor's cache."""
 
 
@@ -44,14 +44,14 @@ class OperationTable(Sequence[Operation]):
         self, operations: Iterable[Operation], on_batch: Callable[[list[Operation]], None] | None = None
     ) -> None:
         """`on_batch` sees the operations while they are in memory anyway, in the order given."""
-        self.keyed = Groups()
+        self.keyed = GroupedBuckets()
         self.hidden: frozenset[int] = frozenset()
         """The indexes of operations that are stored, but not part of the sequence."""
         self.summaries: dict[object, Any] = {}
         self._timed = TimeIndex(self.keyed)
         if on_batch is not None:
-            operations = chain.from_iterable(_shown_in_parts(iter(operations), on_batch))
-        for batch in batches(operations):
+            operations = chain.from_iterable(_pass_chunks_to_callback(iter(operations), on_batch))
+        for batch in split_into_batches(operations):
             self._timed.add(batch, self.keyed.add(batch))
         self._sizes = dict(sorted(self._timed.sizes.items()))
 
@@ -64,12 +64,12 @@ class OperationTable(Sequence[Operation]):
             view._sizes[operation.start // SLOT_NS] -= 1
         return view
 
-    def visible(self, operations: list[Operation]) -> list[Operation]:
+    def sort_and_filter(self, operations: list[Operation]) -> list[Operation]:
         """Sorts the operations by start time, in place, and returns those that are not hidden."""
         operations.sort(key=_START)
         return [op for op in operations if op.index not in self.hidden] if self.hidden else operations
 
-    def slots(self, start_ns: int, end_ns: int) -> Iterator[list[Operation]]:
+    def load_slots(self, start_ns: int, end_ns: int) -> Iterator[list[Operation]]:
         """Yields the operations of each one-second slot in which one may have been due or open between these
         times.
         """
@@ -81,7 +81,7 @@ class OperationTable(Sequence[Operation]):
     def _load(self, slots: Iterable[int]) -> Iterator[list[Operation]]:
         for slot in slots:
             report_progress(f"measuring, at second {slot:,} of the run")
-            yield self.visible(self._timed.load(slot))
+            yield self.sort_and_filter(self._timed.load(slot))
 
     def __len__(self) -> int:
         return sum(self._sizes.values())
@@ -112,11 +112,11 @@ class OperationTable(Sequence[Operation]):
         )
 
 
-def _shown_in_parts(
-    operations: Iterator[Operation], show: Callable[[list[Operation]], None]
+def _pass_chunks_to_callback(
+    operations: Iterator[Operation], on_chunk: Callable[[list[Operation]], None]
 ) -> Iterator[list[Operation]]:
-    while chunk := list(islice(operations, _SHOWN_AT_ONCE)):
-        show(chunk)
+    while chunk := list(islice(operations, _CALLBACK_CHUNK_SIZE)):
+        on_chunk(chunk)
         yield chunk
 
 
@@ -137,57 +137,63 @@ class StoredHistory:
         self.nemesis: list[Event] = []
         self.malformed: HistoryError | None = None
         """The first event that could not be paired; the table has the operations before it."""
-        self.operations = OperationTable(self._operations(self if events is None else events), on_batch)
+        self.operations = OperationTable(
+            self._pair_until_malformed(self if events is None else events), on_batch
+        )
 
     def __iter__(self) -> Iterator[Event]:
         return read_events(self._path)
 
-    def _operations(self, events: Iterable[Event]) -> Iterator[Operation]:
+    def _pair_until_malformed(self, events: Iterable[Event]) -> Iterator[Operation]:
         try:
-            yield from stream_operations(self._noting_nemesis(events))
+            yield from stream_operations(self._collect_nemesis_events(events))
         except HistoryError as error:
             if error.event is None:
                 raise
             self.malformed = error
 
-    def _noting_nemesis(self, events: Iterable[Event]) -> Iterator[Event]:
+    def _collect_nemesis_events(self, events: Iterable[Event]) -> Iterator[Event]:
         for event in events:
             if event.process == NEMESIS:
                 self.nemesis.append(event)
             yield event
 
 
-def between(operations: Sequence[Operation], start_ns: int, end_ns: int) -> Iterator[Operation]:
+def select_started_between(
+    operations: Sequence[Operation], start_ns: int, end_ns: int
+) -> Iterator[Operation]:
     """Yields the operations that started at or after `start_ns` and before `end_ns`."""
-    chunks = operations.slots(start_ns, end_ns) if isinstance(operations, OperationTable) else [operations]
+    chunks = (
+        operations.load_slots(start_ns, end_ns) if isinstance(operations, OperationTable) else [operations]
+    )
     return chain.from_iterable(
         chunk[bisect_left(chunk, start_ns, key=_START) : bisect_left(chunk, end_ns, key=_START)]
         for chunk in chunks
     )
 
 
-def around(operations: Sequence[Operation], start_ns: int, end_ns: int) -> Iterable[Operation]:
+def select_active_between(operations: Sequence[Operation], start_ns: int, end_ns: int) -> Iterable[Operation]:
     """Returns the operations that were due, started or completed between these times, and possibly others."""
     if isinstance(operations, OperationTable):
-        return chain.from_iterable(operations.slots(start_ns, end_ns))
+        return chain.from_iterable(operations.load_slots(start_ns, end_ns))
     return operations
 
 
-def without(operations: Sequence[Operation], some: Sequence[Operation]) -> Sequence[Operation]:
+def exclude_operations(operations: Sequence[Operation], excluded: Sequence[Operation]) -> Sequence[Operation]:
     """Returns the operations that are not in `excluded`."""
-    if not some:
+    if not excluded:
         return operations
     if isinstance(operations, OperationTable):
-        return operations.without(some)
-    indexes = {operation.index for operation in some}
+        return operations.without(excluded)
+    indexes = {operation.index for operation in excluded}
     return OperationList(operation for operation in operations if operation.index not in indexes)
 
 
-def by_key(operations: Iterable[Operation]) -> Iterator[tuple[str | None, list[Operation]]]:
+def group_by_key(operations: Iterable[Operation]) -> Iterator[tuple[str | None, list[Operation]]]:
     """Yields each key with its operations, ordered by start time."""
     if isinstance(operations, OperationTable):
         for bucket in operations.keyed.sizes:
-            yield from by_key(operations.visible(operations.keyed.load(bucket)))
+            yield from group_by_key(operations.sort_and_filter(operations.keyed.load(bucket)))
         return
     keys: defaultdict[str | None, list[Operation]] = defaultdict(list)
     for operation in operations:
@@ -199,7 +205,7 @@ def map_keys(
     function: Callable[[Sequence[Operation]], T],
     operations: Sequence[Operation],
     label: str,
-    keyed: Groups | None = None,
+    keyed: GroupedBuckets | None = None,
 ) -> list[T]:
     """Applies `function` to chunks of operations that each contain whole keys, and returns the results.
 
@@ -209,7 +215,9 @@ def map_keys(
     if not isinstance(operations, OperationTable):
         return [function(operations)]
     table, keyed = operations, keyed or operations.keyed
-    results = keyed.map(lambda chunk: function(table.visible(chunk)), keyed.sizes, usable_cores(), label)
+    results = keyed.map(
+        lambda chunk: function(table.sort_and_filter(chunk)), keyed.sizes, count_usable_cores(), label
+    )
     return list(results.values())
 
 

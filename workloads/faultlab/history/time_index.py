@@ -27,12 +27,12 @@ class TimeIndex:
         """
         self._first_batch: dict[int, tuple[Extent, ...]] = {}
         self._late = Buckets()
-        self._read_batch = functools.lru_cache(1)(lambda extents: _by_slot(stored.read(extents)))
+        self._read_batch = functools.lru_cache(1)(lambda extents: _group_by_slot(stored.read(extents)))
 
     def add(self, batch: Sequence[Operation], extents: Iterable[Extent]) -> None:
         """Indexes a batch that was written to these extents. Raises OSError if the disk is full."""
         batch_extents = tuple(extents)
-        for slot, slot_operations in _by_slot(batch).items():
+        for slot, slot_operations in _group_by_slot(batch).items():
             if slot in self._first_batch:
                 self._late.append(slot, slot_operations)
             else:
@@ -48,7 +48,7 @@ class TimeIndex:
         return sorted([*self._read_batch(self._first_batch[slot])[slot], *late], key=attrgetter("index"))
 
 
-def _by_slot(operations: Iterable[Operation]) -> dict[int, list[Operation]]:
+def _group_by_slot(operations: Iterable[Operation]) -> dict[int, list[Operation]]:
     slots: defaultdict[int, list[Operation]] = defaultdict(list)
     for operation in operations:
         slots[operation.start // SLOT_NS].append(operation)

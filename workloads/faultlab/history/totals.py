@@ -75,6 +75,6 @@ class Totals:
 
 
 @once_per_run
-def totals(operations: Sequence[Operation]) -> Totals:
+def compute_totals(operations: Sequence[Operation]) -> Totals:
     """Returns the totals of a whole run. They are computed only once for a table."""
     return Totals(operations)

@@ -19,7 +19,7 @@ from faultlab.history.events import HistoryError
 from faultlab.history.operations import NEMESIS
 from faultlab.history.steps import has_steps
 
-STARTS = re.compile(rb"(?:[\s=-]|//[^\n]*\n)*[rw](?:\s*\(|[ \t]+\S+[ \t]+\S+[ \t\r]*(?:\n|$))")
+FORMAT_START = re.compile(rb"(?:[\s=-]|//[^\n]*\n)*[rw](?:\s*\(|[ \t]+\S+[ \t]+\S+[ \t\r]*(?:\n|$))")
 """Matches the beginning of a file in one of these formats."""
 _PLUME = re.compile(r"([rw])\s*\(" + ",".join([r"\s*([^\s,()]+)\s*"] * 4) + r"\)")
 _AWDIT = re.compile(r"([rw])\s+(\S+)\s+(\S+)")
@@ -29,7 +29,7 @@ _STEP_BYTES = len('["w","",],')
 """What a step takes in an event, besides its key and value."""
 
 
-class Implied(dict[str, Any]):
+class ImpliedRecord(dict[str, Any]):
     """The record of an invocation that the file leaves out."""
 
 
@@ -40,7 +40,7 @@ class _Transaction(NamedTuple):
     steps: list[list[Any]]
 
 
-def transaction_records(lines: Iterable[tuple[int, bytes]]) -> Iterator[tuple[int, dict[str, Any]]]:
+def parse_transaction_records(lines: Iterable[tuple[int, bytes]]) -> Iterator[tuple[int, dict[str, Any]]]:
     """Yields an invocation and a completion for each transaction, with its first line."""
     transactions = _parse(lines)
     keys_written_zero: set[str] = set()
@@ -54,7 +54,7 @@ def transaction_records(lines: Iterable[tuple[int, bytes]]) -> Iterator[tuple[in
             for f, key, value in steps
         ]
         record = {"process": session, "type": outcome, "f": "txn", "value": elle_steps, "time": 0}
-        yield line, Implied(record, type="invoke")
+        yield line, ImpliedRecord(record, type="invoke")
         yield line, record
 
 
@@ -70,7 +70,7 @@ def _parse(lines: Iterable[tuple[int, bytes]]) -> list[_Transaction]:
             separators, sessions = separators + 1, sessions + (text[0] == "=")
             continue
         if match := _PLUME.fullmatch(text):
-            session, name = _value(match[4]), match[5]
+            session, name = _parse_value(match[4]), match[5]
         elif match := _AWDIT.fullmatch(text):
             session, name = sessions, str(separators)
         else:
@@ -80,7 +80,7 @@ def _parse(lines: Iterable[tuple[int, bytes]]) -> list[_Transaction]:
             )
         new = _Transaction(number, session, "fail" if name == _ABORTED else "ok", [])
         transaction = transactions.setdefault((number,) if name == _ABORTED else (session, name), new)
-        transaction.steps.append([match[1], match[2], _value(match[3])])
+        transaction.steps.append([match[1], match[2], _parse_value(match[3])])
         sizes[transaction.line] += _STEP_BYTES + len(match[2].encode()) + len(match[3].encode())
         if sizes[transaction.line] > limits.MAX_EVENT_BYTES:
             raise HistoryError(
@@ -94,17 +94,17 @@ def _parse(lines: Iterable[tuple[int, bytes]]) -> list[_Transaction]:
     return list(transactions.values())
 
 
-def _value(text: str) -> int | str:
+def _parse_value(text: str) -> int | str:
     return int(text) if _NUMBER.fullmatch(text) else text
 
 
-class ShortForms:
+class ShortFormExpander:
     """Expands Elle's short forms: transactions without `f` or `process`, and completions only."""
 
     def __init__(self) -> None:
-        self.invoked = False
+        self.has_invocations = False
         """Whether the history has invocations of its own."""
-        self._transactions = False
+        self._has_transactions = False
         self._unnamed = 0
         """How many transactions without a process have completed."""
 
@@ -114,30 +114,34 @@ class ShortForms:
         """
         if record.get("process") == NEMESIS:
             return [record]
-        self.invoked |= record.get("type") == "invoke"
+        self.has_invocations |= record.get("type") == "invoke"
         f, value = record.get("f"), record.get("value")
         if "process" not in record and (has_steps(value) or f == "txn" or (f is None and self._unnamed)):
             # Each is a session of its own. Two that overlap cannot be told apart, and are refused later.
             record["process"] = f"t{self._unnamed + 1}"
             self._unnamed += record.get("type") != "invoke"
-        if (f is not None and self.invoked) or record.get("key") is not None:
+        if (f is not None and self.has_invocations) or record.get("key") is not None:
             return [record]
         # A transaction may be empty, and one that did not succeed may have lost its steps.
-        empty = f in (None, "txn") and (value == [] or (self._transactions and record.get("type") != "ok"))
+        empty = f in (None, "txn") and (
+            value == [] or (self._has_transactions and record.get("type") != "ok")
+        )
         if not (empty or has_steps(value)):
             return [record]
-        self._transactions = True
+        self._has_transactions = True
         record["f"] = "txn" if f is None else f
-        if self.invoked:
+        if self.has_invocations:
             return [record]
         record.pop("index", None)
         record["time"] = 0  # nothing is known about when it began
-        return [Implied(record, type="invoke"), record]
+        return [ImpliedRecord(record, type="invoke"), record]
 
 
-def with_invocations(records: Iterable[tuple[int, dict[str, Any]]]) -> Iterator[tuple[int, dict[str, Any]]]:
+def add_implied_invocations(
+    records: Iterable[tuple[int, dict[str, Any]]],
+) -> Iterator[tuple[int, dict[str, Any]]]:
     """Applies a `ShortFormExpander` to records with their line numbers."""
-    expand = ShortForms().expand
+    expand = ShortFormExpander().expand
     for line, record in records:
         for expanded in expand(record):
             yield line, expanded

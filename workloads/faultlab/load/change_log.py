@@ -16,10 +16,10 @@ from faultlab.history.events import Event
 MAX_CHANGES: Final = 100
 """Further changes are dropped: the first ones say all that a verdict needs."""
 
-HELD_UP_NS: Final = 1_000_000_000
+MIN_STALL_NS: Final = 1_000_000_000
 """A process stalled for this long counts as offering no load."""
 
-BY: Final = {
+CAUSE_PHRASES: Final = {
     "page": "on Locust's page",
     "locust": "by Locust itself",
     "spec": "by a change of its LoadTest",
@@ -47,13 +47,13 @@ class ChangeLog:
         self._clock = clock
         self._now = now
 
-    def awake(self, due_ns: int) -> None:
+    def check_for_stall(self, due_ns: int) -> None:
         """Records a stall if the process woke much later than `due_ns`. Called regularly."""
         now_ns = self._clock()
-        if now_ns - due_ns >= HELD_UP_NS:
-            self.held_up(due_ns, now_ns, None)
+        if now_ns - due_ns >= MIN_STALL_NS:
+            self.record_stall(due_ns, now_ns, None)
 
-    def held_up(self, start_ns: int, end_ns: int, blocker: Blocker | None) -> None:
+    def record_stall(self, start_ns: int, end_ns: int, blocker: Blocker | None) -> None:
         """Records a stall.
 
         It is attributed to the machine, unless `blocker` names a line of the Locust file.
@@ -62,24 +62,24 @@ class ChangeLog:
             return
         lasted_ns = end_ns - start_ns
         if blocker is None:
-            description = f"was held up for {lasted_ns / 1e9:.1f} s {BY['machine']}"
+            description = f"was held up for {lasted_ns / 1e9:.1f} s {CAUSE_PHRASES['machine']}"
         else:
             location = f"{blocker.file}, line {blocker.line}"
             description = f"was held up for {blocker.blocked_ns / 1e9:.1f} s by {location}"
         self._add("heldUp", "file" if blocker else "machine", description, start_ns, lasted_ns, blocker)
 
-    def adopt(self, stalls: Iterable[LoadChange]) -> None:
+    def merge_stalls(self, stalls: Iterable[LoadChange]) -> None:
         """Records the stalls of another process, each once."""
         for stall in stalls:
             if stall not in self.changes and len(self.changes) < MAX_CHANGES // 2:
                 self.changes.append(stall)
 
-    def note(self, what: Any, by: Any, description: str, rates: _Rates = (None, None)) -> None:
+    def record(self, what: Any, by: Any, description: str, rates: _Rates = (None, None)) -> None:
         """Records a LoadChange. `description` continues "the load", as in `was stopped`."""
         # A shape may go on for ever, and must leave room for what others do.
         limit = MAX_CHANGES // 2 if by == "plan" and what != "ended" else MAX_CHANGES
         if len(self.changes) < limit:
-            self._add(what, by, f"{description} {BY[by]}", self._clock(), rates=rates)
+            self._add(what, by, f"{description} {CAUSE_PHRASES[by]}", self._clock(), rates=rates)
 
     def _add(
         self,

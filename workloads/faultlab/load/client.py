@@ -38,14 +38,14 @@ from faultlab.load.dialects.addresses import is_outdated, pod_name
 from faultlab.load.dialects.contract import (
     ClientError,
     Connect,
-    Connected,
     Gone,
-    Guide,
     Indefinite,
+    MemberConnection,
+    MemberSelector,
     NotSent,
 )
-from faultlab.load.mixture import Mixture
-from faultlab.load.recorder import Recorder
+from faultlab.load.mixture import WorkloadMix
+from faultlab.load.recorder import HistoryRecorder
 from faultlab.load.workloads.contract import Invocation
 
 INDEFINITE_ERRORS = ("UNKNOWN",)
@@ -58,7 +58,7 @@ _LOST_SESSIONS = ("SESSIONEXPIRED", "SESSIONSTALE")
 RETRY_PAUSE_S = 0.05
 """The pause before every retry but the first; an election takes longer than this."""
 
-GONE_S = 2.0
+MAX_UNRESOLVABLE_S = 2.0
 """A member that is recreated has its DNS name back within this time."""
 
 STOPPED = "the client was stopped before it had an answer"
@@ -84,7 +84,7 @@ class _MemberChannel:
 
     __slots__ = ("_connection", "_number", "answered_by", "term", "version")
 
-    def __init__(self, connection: Connected, number: tuple[str, ...]) -> None:
+    def __init__(self, connection: MemberConnection, number: tuple[str, ...]) -> None:
         self._connection = connection
         self._number = number
         self.term: int | None = None
@@ -101,7 +101,7 @@ class _MemberChannel:
         return reply.value
 
 
-class _Result(NamedTuple):
+class _AttemptResult(NamedTuple):
     """The result of sending an operation."""
 
     type: EventType
@@ -114,22 +114,22 @@ class _Result(NamedTuple):
     version: int | None = None
 
 
-class Client:
+class LoadClient:
     """Performs operations one after another. Connects when needed."""
 
     def __init__(
         self,
         member: PeerAddress,
-        recorder: Recorder,
-        mixture: Mixture,
+        recorder: HistoryRecorder,
+        mixture: WorkloadMix,
         *,
         timeout_s: float,
         connect: Connect,
         members: Sequence[PeerAddress] = (),
         retry_limit_s: float = 0.0,
         sessions: bool = True,
-        sent_again: Collection[str] = (),
-        guide: Guide | None = None,
+        transient_errors: Collection[str] = (),
+        guide: MemberSelector | None = None,
         roam: bool = False,
         route: Callable[[str, PeerAddress], PeerAddress] | None = None,
         sleep: Callable[[float], None] = time.sleep,
@@ -150,16 +150,16 @@ class Client:
         self._timeout_s = timeout_s
         self._retry_limit_s = retry_limit_s
         self._sessions = sessions
-        self._sent_again = sent_again
+        self._transient_errors = transient_errors
         self._guide = guide
         self._sleep = sleep
         self._connect = connect
         self._clock = clock
-        self._connection: Connected | None = None
+        self._connection: MemberConnection | None = None
         self._roam = roam
         self._route = route
         """Finds a key's member, given the home member. Raises NotSent."""
-        self._idle: dict[str, Connected] = {}
+        self._idle: dict[str, MemberConnection] = {}
         """A roaming client's connections to the other members, by name."""
         self._process = recorder.new_process()
         self._first_process = self._process
@@ -215,88 +215,90 @@ class Client:
 
     def _select_member(self) -> None:
         if self._roam:
-            self._next_home = self._ring_after(self._home)[0]
+            self._next_home = self._members_after(self._home)[0]
         if self._next_home is not self._home:
             self._home = self._next_home
-            self._move(self._home)
+            self._switch_to(self._home)
         if self._guide:
-            self._move(self._guide.target(self._home))
+            self._switch_to(self._guide.target(self._home))
 
-    def _follow_route(self, operation: Invocation) -> _Result | None:
+    def _follow_route(self, operation: Invocation) -> _AttemptResult | None:
         """Moves to the key's member, if the client routes by key. Returns a failure if there is none."""
         if self._route:
             try:
-                self._move(self._route(operation.key, self._home))
+                self._switch_to(self._route(operation.key, self._home))
             except NotSent as error:
-                return _Result("fail", self.member, error=str(error))
+                return _AttemptResult("fail", self.member, error=str(error))
         return None
 
-    def _execute(self, operation: Invocation) -> tuple[_Result, int]:
+    def _execute(self, operation: Invocation) -> tuple[_AttemptResult, int]:
         """Sends the operation, retrying if allowed; returns the result and the number of attempts."""
         number: tuple[str, ...] = ()
         result = None
         if self._sessions and not operation.reads_only:
             number, result = self._next_number()
         result = result or self._send(operation, number)
-        if self._sent_again:
+        if self._transient_errors:
             return self._retry_refused(operation, result)
         if result.type == "info" and self._retry_limit_s and not operation.reads_only:
             return self._retry(operation, number, result)
         return result, 1
 
-    def _next_number(self) -> tuple[tuple[str, ...], _Result | None]:
+    def _next_number(self) -> tuple[tuple[str, ...], _AttemptResult | None]:
         """Returns the `REQ` prefix for the next write, or a failed result if no session can be opened."""
         if self._session is None:
             member = self.member
             try:
-                reply = self._connected().request(("SESSION", "OPEN"), self._timeout_s)
+                reply = self._ensure_connection().request(("SESSION", "OPEN"), self._timeout_s)
             except ClientError as error:
                 self._go_home()
-                return (), _Result("fail", member, error=f"no session, so nothing was sent: {error}")
+                return (), _AttemptResult("fail", member, error=f"no session, so nothing was sent: {error}")
             if not isinstance(reply.value, int):
-                self._handle_reply(str(reply.value))
-                return (), _Result("fail", member, error=str(reply.value))
+                self._handle_error_reply(str(reply.value))
+                return (), _AttemptResult("fail", member, error=str(reply.value))
             self._session, self._number = reply.value, 0
         self._number += 1
         return ("REQ", str(self._session), str(self._number)), None
 
-    def _send(self, operation: Invocation, number: tuple[str, ...]) -> _Result:
+    def _send(self, operation: Invocation, number: tuple[str, ...]) -> _AttemptResult:
         """Sends the operation for the first time, to the current member."""
         member = self.member
         try:
-            result = self._request(operation, number, self._connected(), member, self._timeout_s)
+            result = self._attempt(operation, number, self._ensure_connection(), member, self._timeout_s)
         except NotSent as refusal:
             self._replace_lost_home(gone=isinstance(refusal, Gone))
             self._go_home()
-            return _Result("fail", member, error=str(refusal))
+            return _AttemptResult("fail", member, error=str(refusal))
         except Indefinite as error:
             self._go_home()
-            return _Result("info", member, error=str(error))
+            return _AttemptResult("info", member, error=str(error))
         self._gone_since_ns = None
         if result.error and not result.decided:
-            self._handle_reply(result.error)
+            self._handle_error_reply(result.error)
         return result
 
-    def _retry_refused(self, operation: Invocation, result: _Result) -> tuple[_Result, int]:
+    def _retry_refused(self, operation: Invocation, result: _AttemptResult) -> tuple[_AttemptResult, int]:
         """Resends while the refusal is transient; returns the result and the number of attempts."""
         deadline_ns = self._clock() + int(self._retry_limit_s * 1e9)
         attempts = 1
-        while (result.error or "").partition(" ")[0] in self._sent_again and self._clock() < deadline_ns:
+        while (result.error or "").partition(" ")[
+            0
+        ] in self._transient_errors and self._clock() < deadline_ns:
             if attempts > 1 or self.member is result.member:
                 self._sleep(RETRY_PAUSE_S)
             attempts += 1
             result = self._send(operation, ())
-        self._move(self._home)
+        self._switch_to(self._home)
         return result, attempts
 
-    def _request(
+    def _attempt(
         self,
         operation: Invocation,
         number: tuple[str, ...],
-        connection: Connected,
+        connection: MemberConnection,
         member: PeerAddress,
         timeout_s: float,
-    ) -> _Result:
+    ) -> _AttemptResult:
         """Sends one attempt through the workload and classifies the reply."""
         channel = _MemberChannel(connection, number)
         try:
@@ -304,10 +306,10 @@ class Client:
         except _Refused as refusal:
             error = str(refusal)
             unsure = error.partition(" ")[0] in INDEFINITE_ERRORS
-            return _Result(
+            return _AttemptResult(
                 "info" if unsure else "fail", channel.answered_by or member, None, error, channel.term
             )
-        return _Result(
+        return _AttemptResult(
             answer.type,
             channel.answered_by or member,
             answer.value,
@@ -317,19 +319,21 @@ class Client:
             channel.version,
         )
 
-    def _retry(self, operation: Invocation, number: tuple[str, ...], doubt: _Result) -> tuple[_Result, int]:
+    def _retry(
+        self, operation: Invocation, number: tuple[str, ...], unknown_result: _AttemptResult
+    ) -> tuple[_AttemptResult, int]:
         """Resends an operation with an unknown outcome to one member after another.
 
         Returns the result and the number of attempts.
         """
         deadline_ns = self._clock() + int(self._retry_limit_s * 1e9)
-        others = cycle(self._ring_after(doubt.member))
+        others = cycle(self._members_after(unknown_result.member))
         target: PeerAddress | None = None
         attempts = 1
         while (left_s := (deadline_ns - self._clock()) / 1e9) > 0:
             member, target = target or next(others), None
             attempts += 1
-            result = self._ask(operation, number, member, min(left_s, self._timeout_s))
+            result = self._resend(operation, number, member, min(left_s, self._timeout_s))
             code, _, rest = (result.error or "").partition(" ")
             if result.type != "info" and code not in _REFUSALS:
                 return result, attempts
@@ -337,33 +341,33 @@ class Client:
                 self._session = None
                 return result, attempts
             if code == "MOVED":
-                target = self._named(rest)
-            doubt = doubt._replace(member=member)
+                target = self._parse_redirect(rest)
+            unknown_result = unknown_result._replace(member=member)
             self._sleep(min(RETRY_PAUSE_S, left_s))
-        return doubt, attempts
+        return unknown_result, attempts
 
-    def _ask(
+    def _resend(
         self, operation: Invocation, number: tuple[str, ...], member: PeerAddress, timeout_s: float
-    ) -> _Result:
+    ) -> _AttemptResult:
         """Sends the operation again, over a connection that is opened for this attempt only."""
         try:
             connection = self._connect(member, timeout_s)
             try:
-                result = self._request(operation, number, connection, member, timeout_s)
+                result = self._attempt(operation, number, connection, member, timeout_s)
             finally:
                 connection.close()
         except ClientError as error:
-            return _Result("info", member, error=str(error))
+            return _AttemptResult("info", member, error=str(error))
         lost = (result.error or "").partition(" ")[0] in _LOST_SESSIONS
         return result._replace(type="info") if lost else result
 
-    def _ring_after(self, member: PeerAddress) -> list[PeerAddress]:
+    def _members_after(self, member: PeerAddress) -> list[PeerAddress]:
         """Returns all members in ring order, starting after `member` and ending with it."""
         ring = list(self._members.values())
         start = ring.index(member) + 1
         return [*ring[start:], *ring[:start]]
 
-    def _connected(self) -> Connected:
+    def _ensure_connection(self) -> MemberConnection:
         """Returns the connection for a whole operation.
 
         Only this method replaces one, so never within an operation.
@@ -375,17 +379,17 @@ class Client:
             self._connection = self._connect(self.member, self._timeout_s)
         return self._connection
 
-    def _handle_reply(self, error: str) -> None:
+    def _handle_error_reply(self, error: str) -> None:
         """Follows a redirect, returns home or drops the session, as the error's code requires."""
         code, _, rest = error.partition(" ")
         if code == "MOVED":
-            self._move(self._named(rest) or self.member)
+            self._switch_to(self._parse_redirect(rest) or self.member)
         elif code == "NOTLEADER":
-            self._move(self._home)
+            self._switch_to(self._home)
         elif code in _LOST_SESSIONS:
             self._session = None
 
-    def _named(self, target: str) -> PeerAddress | None:
+    def _parse_redirect(self, target: str) -> PeerAddress | None:
         """Returns the member that a redirect (`0 HOST:PORT`) names, or None if there is no such member."""
         host, _, port = target.rpartition(" ")[2].rpartition(":")
         return self._members.get((host, int(port))) if port.isdigit() else None
@@ -394,13 +398,13 @@ class Client:
         """Moves the client's home to the next member if its home has left for good and any member takes any
         request.
         """
-        if not gone or not self._sent_again or self.member is not self._home:
+        if not gone or not self._transient_errors or self.member is not self._home:
             return
         now_ns = self._clock()
         if self._gone_since_ns is None:
             self._gone_since_ns = now_ns
-        elif now_ns - self._gone_since_ns > GONE_S * 1e9:
-            self._home = self._next_home = self._ring_after(self._home)[0]
+        elif now_ns - self._gone_since_ns > MAX_UNRESOLVABLE_S * 1e9:
+            self._home = self._next_home = self._members_after(self._home)[0]
             self._gone_since_ns = None
 
     def _go_home(self) -> None:
@@ -408,7 +412,7 @@ class Client:
         self._disconnect()
         self.member = self._home
 
-    def _move(self, member: PeerAddress) -> None:
+    def _switch_to(self, member: PeerAddress) -> None:
         """Makes `member` the target of the next operation.
 
         A roaming or routing client keeps the old connection.

@@ -36,25 +36,25 @@ from faultlab.contract.load_timeline import ErrorCount
 from faultlab.contract.users import USERS
 from faultlab.history.events import Event, encode_event
 from faultlab.history.operations import NEMESIS
-from faultlab.load.change_log import BY, ChangeLog
+from faultlab.load.change_log import CAUSE_PHRASES, ChangeLog
 from faultlab.load.dialects import addresses
-from faultlab.load.main import problem_of
-from faultlab.load.recorder import merge_paces, merge_windows, merged_history
-from faultlab.load.reports import WorkerReport, failed_if_dead, report_of
+from faultlab.load.main import find_config_problem
+from faultlab.load.recorder import merge_history, merge_paces, merge_windows
+from faultlab.load.reports import WorkerReport, build_report, mark_failed_if_dead
 from faultlab.load.service.blocking import Stall
 from faultlab.load.service.loop_watch import SCHEDSTAT, LoopWatch
 from faultlab.load.service.user_log import UserLog, merge_reports
 from faultlab.load.stats import errors
 from faultlab.load.stats.members import merge_outcomes
-from faultlab.load.stats.ticks import AllTicks, Tick, Ticker
+from faultlab.load.stats.ticks import Tick, TickAggregator, Ticker
 from faultlab.load.steering import Steering
 from faultlab.load.worker import BaseWorker
 
 log = logging.getLogger("faultlab.load")
 
 REPORT_INTERVAL_S = 0.5
-WORKERS_AGAIN_S = 0.1
-WATCH_S = 0.25
+WORKER_POLL_INTERVAL_S = 0.1
+WATCH_INTERVAL_S = 0.25
 
 WorkerT = TypeVar("WorkerT", bound=BaseWorker)
 
@@ -78,7 +78,7 @@ class Coordinator(Generic[WorkerT]):
         """Why the master has failed."""
         self.worker: WorkerT | None = None
         self._new_worker = new_worker
-        self._of_service = config.speaks in SERVICE_PROTOCOLS
+        self._is_service_load = config.speaks in SERVICE_PROTOCOLS
         self.environment: Environment | None = None
         self._config = config
         self._start_ns = start_ns
@@ -92,7 +92,7 @@ class Coordinator(Generic[WorkerT]):
         self._closing = False
         self._locust_stops = False
         """Whether Locust is stopping the users for good."""
-        self._times = 1.0
+        self._multiplier = 1.0
         """The current multiplier of the load's shape."""
         self._base_users = config.users
         """The user count that the shape multiplies: the last one requested from outside."""
@@ -100,7 +100,7 @@ class Coordinator(Generic[WorkerT]):
         """When the lab started the shape and the stop conditions."""
         self._ended = ""
         """A description of the stop condition that was met; empty while there is none."""
-        self._ticks = AllTicks(config.workers)
+        self._ticks = TickAggregator(config.workers)
         self._ticker: Ticker | None = None
         self._addresses = addresses.first_addresses(config.members)
 
@@ -116,7 +116,7 @@ class Coordinator(Generic[WorkerT]):
             if self._config.shape or self._config.stop:
                 gevent.spawn(Steering(self, self._config).run)
         if isinstance(runner, MasterRunner):
-            runner.register_message("faultlab-report", self._take_report)
+            runner.register_message("faultlab-report", self._handle_report)
             return
         number = runner.worker_index if isinstance(runner, WorkerRunner) else 0
         self.worker = self._new_worker(max(number, 0))
@@ -125,17 +125,17 @@ class Coordinator(Generic[WorkerT]):
             worker = self.worker
             runner.register_message("faultlab-drain", lambda **_: gevent.spawn(worker.drain))
             runner.register_message("faultlab-finish", lambda **_: gevent.spawn(worker.finish))
-            runner.register_message("faultlab-follow", lambda msg, **_: worker.follow(msg.data["rate"]))
-            runner.register_message("faultlab-steer", lambda msg, **_: worker.steer(msg.data["rate"]))
+            runner.register_message("faultlab-follow", lambda msg, **_: worker.reset_rate(msg.data["rate"]))
+            runner.register_message("faultlab-steer", lambda msg, **_: worker.adjust_rate(msg.data["rate"]))
             runner.register_message("faultlab-addresses", lambda msg, **_: self._use_addresses(msg.data))
             gevent.spawn(self._report_forever, runner)
-            if self._of_service and self._loop_watch is None:
+            if self._is_service_load and self._loop_watch is None:
                 gevent.spawn(self._watch_worker, worker)
 
     def finish(self) -> None:
         """Ends the load; workers finish only once all of them have drained (see `_handle_report`)."""
         self._finishing = True
-        if self._of_service and isinstance(self._runner, MasterRunner):
+        if self._is_service_load and isinstance(self._runner, MasterRunner):
             # There is no final read to wait for, and a worker that Locust has
             # stopped misses messages for a while.
             self._closing = True
@@ -157,7 +157,7 @@ class Coordinator(Generic[WorkerT]):
         requested = self._offer.arrival.rate if self._offer.arrival else None
         if requested is None:
             return None
-        return self._times * (min(requested, self._offer.at_most) if self._offer.at_most else requested)
+        return self._multiplier * (min(requested, self._offer.at_most) if self._offer.at_most else requested)
 
     @property
     def stopped(self) -> bool:
@@ -168,7 +168,7 @@ class Coordinator(Generic[WorkerT]):
     @property
     def phase(self) -> LoadPhase:
         """The phase of the whole load."""
-        phase: LoadPhase = self._phase(self._phases())
+        phase: LoadPhase = self._combine_phases(self._worker_phases())
         return phase
 
     @property
@@ -191,15 +191,15 @@ class Coordinator(Generic[WorkerT]):
         """The history's time zero on the wall clock, in milliseconds since 1970."""
         return _now_ms() - (time.monotonic_ns() - self._start_ns) // 1_000_000
 
-    def problem(self, offer: LoadOffer) -> str | None:
+    def find_offer_problem(self, offer: LoadOffer) -> str | None:
         """Returns why the offer cannot be applied, or None if it can."""
         if offer.at_most is not None and offer.at_most <= 0:
             return "atMost must be above 0 operations/s"
         users = self._offer.users if offer.users is None else offer.users
         arrival = offer.arrival or self._offer.arrival or self._config.arrival
-        return problem_of(msgspec.structs.replace(self._config, users=users or 0, arrival=arrival))
+        return find_config_problem(msgspec.structs.replace(self._config, users=users or 0, arrival=arrival))
 
-    def offer(self, offer: LoadOffer) -> bool:
+    def apply_offer(self, offer: LoadOffer) -> bool:
         """Applies the lab's offer idempotently; returns False once the load is ending."""
         if self._finishing or self._ended:
             return False
@@ -217,20 +217,20 @@ class Coordinator(Generic[WorkerT]):
             self.begun_ns = time.monotonic_ns()
         if self.rate != before:
             why = "" if by == "spec" else " (this machine did not manage more)"
-            description = f"was changed from {_rate(before)} to {_rate(self.rate)}{why}"
-            self._change_log.note("rate", by, description, (before, self.rate))
-            self._follow()
+            description = f"was changed from {_format_rate(before)} to {_format_rate(self.rate)}{why}"
+            self._change_log.record("rate", by, description, (before, self.rate))
+            self._apply_rate()
         if offer.users is not None and not self._shaped_by:
-            self.users_asked(offer.users, by)
-            gevent.spawn(self._start, offer.users)
+            self.on_users_requested(offer.users, by)
+            gevent.spawn(self._start_users, offer.users)
         return True
 
-    def relocate(self, current: dict[str, str | None]) -> None:
+    def update_addresses(self, current: dict[str, str | None]) -> None:
         """Updates the pods' addresses, given by name.
 
         A worker that misses them gets them after its next report.
         """
-        self._use_addresses(addresses.succeeded(self._addresses, current))
+        self._use_addresses(addresses.merge_addresses(self._addresses, current))
         if isinstance(self._runner, MasterRunner):
             self._runner.send_message("faultlab-addresses", self._addresses)
 
@@ -238,7 +238,7 @@ class Coordinator(Generic[WorkerT]):
         self._addresses = table
         addresses.update(self._config.members, table)
 
-    def users_asked(self, users: int, by: str) -> None:
+    def on_users_requested(self, users: int, by: str) -> None:
         """Records a requested user count before Locust applies it."""
         runner = self.environment and self.environment.runner
         if self._finishing or runner is None:
@@ -246,12 +246,12 @@ class Coordinator(Generic[WorkerT]):
         if by != "plan":
             self._base_users = users
         if runner.state not in (STATE_RUNNING, STATE_SPAWNING):
-            self._change_log.note("started", by, f"was started again with {users} users")
+            self._change_log.record("started", by, f"was started again with {users} users")
         elif users != self._users_wanted:
-            self._change_log.note("users", by, f"was changed from {self._users_wanted} to {users} users")
+            self._change_log.record("users", by, f"was changed from {self._users_wanted} to {users} users")
         self._users_wanted = users
 
-    def stopping(self) -> None:
+    def on_stopping(self) -> None:
         """Records that Locust is stopping its users, unless the lab itself is ending the load."""
         if self._finishing or self._locust_stops or self.phase == "failed":
             return
@@ -260,15 +260,15 @@ class Coordinator(Generic[WorkerT]):
             if isinstance(self._runner, MasterRunner):
                 # Before Locust's own message, or the workers would take the end for a cut in the user count.
                 self._runner.send_message("faultlab-drain")
-            self._change_log.note("ended", "file", "ended")
-            self._end(BY["file"])
+            self._change_log.record("ended", "file", "ended")
+            self._end(CAUSE_PHRASES["file"])
         else:
-            self._change_log.note("stopped", "page" if has_request_context() else "locust", "was stopped")
+            self._change_log.record("stopped", "page" if has_request_context() else "locust", "was stopped")
 
-    def statistics_reset(self) -> None:
+    def on_statistics_reset(self) -> None:
         """Records that Locust's statistics were reset, after which they say nothing about the time before."""
         if not self._finishing:
-            self._change_log.note("statistics", "page", "had its statistics reset")
+            self._change_log.record("statistics", "page", "had its statistics reset")
 
     def status(self) -> LoadStatus:
         reports = self.reports()
@@ -298,7 +298,7 @@ class Coordinator(Generic[WorkerT]):
             pace=merge_paces([report.pace for report in reports]),
             changes=tuple(self._change_log.changes),
             busy=sum(report.busy for report in reports),
-            times=round(self._times, 3) if self._config.shape else None,
+            times=round(self._multiplier, 3) if self._config.shape else None,
             ended=self._ended,
             latencies=tuple(map(sum, zip(*(report.latencies for report in reports), strict=True))),
             latency_sum_s=sum(report.latency_sum_s for report in reports),
@@ -308,7 +308,7 @@ class Coordinator(Generic[WorkerT]):
             longest_wait_ms=max((report.longest_wait_ms for report in reports), default=0.0),
             oldest_request_ms=max((report.oldest_request_ms for report in reports), default=0.0),
             past_start_up=sum(report.past_start_up for report in reports),
-            setup_ns=setup_ended_ns - self._start_ns if self._of_service else 0,
+            setup_ns=setup_ended_ns - self._start_ns if self._is_service_load else 0,
             addresses=self._addresses,
             members=merge_outcomes(report.members for report in reports),
             leaders=next((report.leaders for report in reports if report.leaders is not None), None),
@@ -317,20 +317,20 @@ class Coordinator(Generic[WorkerT]):
     def ticks(self) -> list[Tick]:
         """Returns the ticks completed since the last call, summed over all workers."""
         if self._ticker:
-            self._ticks.add(self._ticker.over())
-        return self._ticks.over(self.now_ms)
+            self._ticks.add(self._ticker.take_completed())
+        return self._ticks.take_completed(self.now_ms)
 
     def errors(self) -> list[ErrorCount]:
         """Returns the error counts since the load started."""
         ahead_ms = _now_ms() - time.monotonic_ns() // 1_000_000
         own = [self.worker.recorder.errors.totals()] if self.worker else []
-        return errors.together([*own, *(report.errors for report in self._reports.values())], ahead_ms)
+        return errors.merge_errors([*own, *(report.errors for report in self._reports.values())], ahead_ms)
 
     def history(self) -> Iterator[bytes]:
         """Yields the history so far, merged by time over all workers, including the changes to the load."""
         if self.worker:
             self.worker.recorder.flush()
-        yield from merged_history(self._config, list(self._change_log.events()))
+        yield from merge_history(self._config, list(self._change_log.events()))
         yield from self._last_events()
         if self._user_log is not None:
             worker_reports = [report.users for report in self._reports.values() if report.users]
@@ -342,7 +342,7 @@ class Coordinator(Generic[WorkerT]):
         """Yields further lines for the history, between its operations and the report on its users."""
         return iter(())
 
-    def _phase(self, phases: list[str]) -> Any:
+    def _combine_phases(self, phases: list[str]) -> Any:
         if "failed" in phases or self._problem:
             return "failed"
         if len(phases) < (1 if self.worker else self._config.workers):
@@ -355,22 +355,22 @@ class Coordinator(Generic[WorkerT]):
             return "stopped"
         return "running" if any(phase == "running" for phase in phases) else "starting"
 
-    def _start(self, users: int) -> None:
+    def _start_users(self, users: int) -> None:
         """Starts the users once all workers are connected; stopped workers take a moment to return."""
         runner = self.environment and self.environment.runner
         while isinstance(runner, MasterRunner) and runner.worker_count < self._config.workers:
-            gevent.sleep(WORKERS_AGAIN_S)
+            gevent.sleep(WORKER_POLL_INTERVAL_S)
         if runner is not None and not self._finishing and users == self._users_wanted:
             runner.start(users, users)
 
     def _watch(self) -> None:
         """Watches for failure and for process stalls, which a history cannot tell from slow operations."""
         while not self._finishing:
-            due_ns = time.monotonic_ns() + int(WATCH_S * 1e9)
-            gevent.sleep(WATCH_S)
+            due_ns = time.monotonic_ns() + int(WATCH_INTERVAL_S * 1e9)
+            gevent.sleep(WATCH_INTERVAL_S)
             phase = self.phase
             if phase == "running" and self._loop_watch is None:
-                self._change_log.awake(due_ns)
+                self._change_log.check_for_stall(due_ns)
             elif phase == "failed":
                 log.error("the load ends: %s", self.status().message)
                 self._drain()
@@ -383,41 +383,43 @@ class Coordinator(Generic[WorkerT]):
         The master runs no users, so it may keep running while a worker is stalled.
         """
         while worker.phase in ("starting", "running"):
-            due_ns, was_running = time.monotonic_ns() + int(WATCH_S * 1e9), worker.phase == "running"
-            gevent.sleep(WATCH_S)
+            due_ns, was_running = time.monotonic_ns() + int(WATCH_INTERVAL_S * 1e9), worker.phase == "running"
+            gevent.sleep(WATCH_INTERVAL_S)
             if was_running:
-                self._change_log.awake(due_ns)
+                self._change_log.check_for_stall(due_ns)
 
     def _is_running(self) -> bool:
         return self.phase == "running"
 
     def _note_stall(self, stall: Stall) -> None:
-        self._change_log.held_up(stall.start_ns, stall.end_ns, stall.blocker)
+        self._change_log.record_stall(stall.start_ns, stall.end_ns, stall.blocker)
 
-    def multiply(self, times: float) -> None:
+    def set_multiplier(self, multiplier: float) -> None:
         """Scales the load's rate, or in a closed loop its user count, by a multiplier of its shape."""
-        if times == self._times:
+        if multiplier == self._multiplier:
             return
-        before, self._times = self.rate, times
+        before, self._multiplier = self.rate, multiplier
         should_record = self._config.shape is not None and self._config.shape.waves is None
         if self.rate is None:
-            users = max(round(self._base_users * times), self._config.workers)
+            users = max(round(self._base_users * multiplier), self._config.workers)
             if users != self._users_wanted:
                 if should_record:
-                    self.users_asked(users, "plan")
+                    self.on_users_requested(users, "plan")
                 self._users_wanted = users
-                gevent.spawn(self._start, users)
+                gevent.spawn(self._start_users, users)
             return
         if should_record:
-            self._change_log.note("rate", "plan", f"was changed from {_rate(before)} to {_rate(self.rate)}")
+            self._change_log.record(
+                "rate", "plan", f"was changed from {_format_rate(before)} to {_format_rate(self.rate)}"
+            )
         if self.worker:
-            self.worker.steer(self.rate)
+            self.worker.adjust_rate(self.rate)
         elif self.environment and self.environment.runner:
             self.environment.runner.send_message("faultlab-steer", {"rate": self.rate})
 
     def end(self, why: str) -> None:
         """Ends the load at a stop condition."""
-        self._change_log.note("ended", "plan", f"ended {why},")
+        self._change_log.record("ended", "plan", f"ended {why},")
         self._end(why)
 
     def _end(self, why: str) -> None:
@@ -442,7 +444,7 @@ class Coordinator(Generic[WorkerT]):
         """
         if self.worker is None and self._runner:
             self._runner.send_message("faultlab-drain")
-        if self._of_service and not self._locust_stops:
+        if self._is_service_load and not self._locust_stops:
             self._locust_stops = True
             gevent.spawn(self._runner.stop)
         if self.worker:
@@ -454,25 +456,29 @@ class Coordinator(Generic[WorkerT]):
             self.environment.process_exit_code = 1
             self.environment.runner.quit()
 
-    def _follow(self) -> None:
+    def _apply_rate(self) -> None:
         if self.worker:
-            self.worker.follow(self.rate)
+            self.worker.reset_rate(self.rate)
         elif self.environment and self.environment.runner:
             self.environment.runner.send_message("faultlab-follow", {"rate": self.rate})
 
-    def _phases(self) -> list[str]:
+    def _worker_phases(self) -> list[str]:
         return [self.worker.phase] if self.worker else [report.phase for report in self.reports()]
 
     def reports(self) -> list[WorkerReport]:
         """Returns the latest report of each worker that has sent one."""
-        return [report_of(self.worker)] if self.worker else list(map(failed_if_dead, self._reports.values()))
+        return (
+            [build_report(self.worker)]
+            if self.worker
+            else list(map(mark_failed_if_dead, self._reports.values()))
+        )
 
     def _report_forever(self, runner: WorkerRunner) -> None:
         while True:
             if self.worker:
                 self.worker.recorder.flush()
-                report = report_of(self.worker)
-                report.ticks = self._ticker.over() if self._ticker else []
+                report = build_report(self.worker)
+                report.ticks = self._ticker.take_completed() if self._ticker else []
                 report.errors = self.worker.recorder.errors.totals()
                 report.addresses = self._addresses
                 report.users = self._user_log.report() if self._user_log else None
@@ -480,16 +486,16 @@ class Coordinator(Generic[WorkerT]):
                 runner.send_message("faultlab-report", msgspec.to_builtins(report))
             gevent.sleep(REPORT_INTERVAL_S)
 
-    def _take_report(self, environment: Environment, msg: Any, **_: Any) -> None:
+    def _handle_report(self, environment: Environment, msg: Any, **_: Any) -> None:
         report = self._reports[msg.node_id] = msgspec.convert(msg.data, WorkerReport)
         self._ticks.add(report.ticks)
-        self._change_log.adopt(report.stalls)
+        self._change_log.merge_stalls(report.stalls)
         if report.addresses != self._addresses:
             environment.runner.send_message("faultlab-addresses", self._addresses, client_id=msg.node_id)
         if self._finishing and report.phase not in ("finishing", "finished"):
             # Locust's broadcasts skip workers that were just stopped.
             environment.runner.send_message("faultlab-drain", client_id=msg.node_id)
-        if self._closing and self._of_service and report.phase != "finished":
+        if self._closing and self._is_service_load and report.phase != "finished":
             environment.runner.send_message("faultlab-finish", client_id=msg.node_id)
         drained = [report for report in self._reports.values() if report.drained]
         if self._finishing and not self._closing and len(drained) == self._config.workers:
@@ -501,5 +507,5 @@ def _now_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
-def _rate(rate: float | None) -> str:
+def _format_rate(rate: float | None) -> str:
     return "a closed loop" if rate is None else f"{rate:.0f} operations/s"

@@ -12,13 +12,13 @@ from itertools import accumulate
 from typing import Final, Protocol
 
 from faultlab.contract.load import Distribution, Keys
-from faultlab.load.weighted_choice import chooser
+from faultlab.load.weighted_choice import make_chooser
 
-GOLDEN: Final = 0.618033988749895
+GOLDEN_RATIO_STEP: Final = 0.618033988749895
 """Steps of this fraction of a circle land far from all recent positions."""
 
 
-class Draw(Protocol):
+class KeyDistribution(Protocol):
     """Draws the keys' numbers for one process, from 0 up to `Keys.count`."""
 
     def next(self, *, reads: bool, at_s: float) -> int:
@@ -36,7 +36,7 @@ class Weighted:
         exponent = 0.0 if keys.distribution == "uniform" else keys.exponent
         numbers = range(keys.count)
         weights = list(accumulate(float((rank + 1) ** -exponent) for rank in numbers))
-        self._choose = chooser(generator, numbers, weights)
+        self._choose = make_chooser(generator, numbers, weights)
 
     def next(self, *, reads: bool, at_s: float) -> int:
         del reads, at_s
@@ -53,10 +53,10 @@ class HotSpot:
     def next(self, *, reads: bool, at_s: float) -> int:
         keys = self._keys
         if self._random.random() < (keys.hot_reads if reads else keys.hot_writes):
-            return (self._first(at_s) + self._random.randrange(keys.hot_keys)) % keys.count
+            return (self._first_hot_key(at_s) + self._random.randrange(keys.hot_keys)) % keys.count
         return self._random.randrange(keys.count)
 
-    def _first(self, _at_s: float) -> int:
+    def _first_hot_key(self, _at_s: float) -> int:
         """Returns the number of the first hot key."""
         return 0
 
@@ -64,9 +64,9 @@ class HotSpot:
 class Moving(HotSpot):
     """`moving`: as `hotspot`, but other keys are hot after a while, far from those before."""
 
-    def _first(self, at_s: float) -> int:
+    def _first_hot_key(self, at_s: float) -> int:
         step = int(at_s * 1000 / self._keys.move_every_ms)
-        return int(step * GOLDEN % 1 * self._keys.count)
+        return int(step * GOLDEN_RATIO_STEP % 1 * self._keys.count)
 
 
 class Latest(Weighted):
@@ -108,7 +108,7 @@ class Sequential:
         return number
 
 
-DISTRIBUTIONS: Final[dict[Distribution, Callable[[Keys, random.Random, int, int], Draw]]] = {
+DISTRIBUTIONS: Final[dict[Distribution, Callable[[Keys, random.Random, int, int], KeyDistribution]]] = {
     "uniform": Weighted,
     "zipfian": Weighted,
     "hotspot": HotSpot,

@@ -15,7 +15,7 @@ from flask import Flask, Response, request
 from locust.web import WebUI
 
 from faultlab.contract.load import LoadChange, LoadPhase
-from faultlab.contract.load_timeline import LOAD_ID, MOST_NEWS_BYTES, ErrorCount, LabNews
+from faultlab.contract.load_timeline import LOAD_ID, MAX_LAB_UPDATE_BYTES, ErrorCount, LabUpdate
 from faultlab.contract.observatory import TICK_MS, Load
 from faultlab.load.stats.ticks import Tick
 from faultlab.load.stats.timeline import Timeline
@@ -25,7 +25,7 @@ SCRIPT: Final = b'<script type="module" src="./faultlab/page/tab.js"></script>'
 _TYPES: Final = {"js": "text/javascript", "css": "text/css"}
 
 
-class ShownLoad(Protocol):
+class LoadView(Protocol):
     """What the tab reads from a load; `Coordinator` explains each member."""
 
     @property
@@ -54,21 +54,21 @@ class ShownLoad(Protocol):
 class FaultsTab:
     """Adds the tab and its routes to Locust's page."""
 
-    def __init__(self, coordinator: ShownLoad, web_ui: WebUI) -> None:
+    def __init__(self, coordinator: LoadView, web_ui: WebUI) -> None:
         self._coordinator = coordinator
         self._timeline = Timeline(secrets.token_hex(4))
         web_ui.template_args["extended_tabs"] = [*web_ui.template_args.get("extended_tabs", ()), TAB]
         self._add_routes(web_ui.app)
-        gevent.spawn(self._draw)
+        gevent.spawn(self._update_timeline)
 
-    def _draw(self) -> None:
+    def _update_timeline(self) -> None:
         """Updates the timeline, whether or not the tab is open."""
         coordinator = self._coordinator
         while True:
             gevent.sleep(TICK_MS / 1000)
             for tick in coordinator.ticks():
                 if tick.members:
-                    self._timeline.tick(tick)
+                    self._timeline.add_tick(tick)
             rate = coordinator.rate
             load = Load(
                 coordinator.now_ms,
@@ -110,10 +110,10 @@ class FaultsTab:
 
         @app.post("/faultlab/lab")
         def add_news() -> Response:
-            if (request.content_length or 0) > MOST_NEWS_BYTES:
-                return Response(f"at most {MOST_NEWS_BYTES} bytes at a time\n", status=413)
+            if (request.content_length or 0) > MAX_LAB_UPDATE_BYTES:
+                return Response(f"at most {MAX_LAB_UPDATE_BYTES} bytes at a time\n", status=413)
             try:
-                self._timeline.add_news(msgspec.json.decode(request.get_data(), type=LabNews))
+                self._timeline.add_lab_events(msgspec.json.decode(request.get_data(), type=LabUpdate))
             except msgspec.DecodeError as error:
                 return Response(f"not a LabNews: {error}\n", status=400)
             return Response("{}", status=202, mimetype="application/json")

@@ -13,23 +13,23 @@ from functools import partial
 from itertools import pairwise
 from typing import Final
 
-from faultlab.load.client import Client
+from faultlab.load.client import LoadClient
 from faultlab.load.workloads.contract import Invocation
 
 LIMIT_S: Final = 20.0
 """The time limit of the final read."""
 RETRY_S: Final = 0.1
-TRIES: Final = 3
+MAX_FAILURES_IN_A_ROW: Final = 3
 """A member that fails this often in a row is skipped while others answer: its pod may be gone."""
 READERS: Final = 16
-KEYS_OF_ONE: Final = 500
+MAX_KEYS_FOR_ONE_READER: Final = 500
 """One reader is enough for up to this many keys."""
 
-Together = Callable[[Sequence[Callable[[], None]]], None]
+TaskRunner = Callable[[Sequence[Callable[[], None]]], None]
 """A function that runs all the given tasks, and returns when they have ended."""
 
 
-def one_by_one(tasks: Sequence[Callable[[], None]]) -> None:
+def run_sequentially(tasks: Sequence[Callable[[], None]]) -> None:
     """Runs the tasks sequentially, for callers without an event loop."""
     for task in tasks:
         task()
@@ -41,7 +41,7 @@ class FinalRead:
     def __init__(
         self,
         reads: Sequence[Invocation],
-        clients: Callable[[], Sequence[Client]],
+        clients: Callable[[], Sequence[LoadClient]],
         *,
         sleep: Callable[[float], None],
         clock: Callable[[], int],
@@ -56,33 +56,35 @@ class FinalRead:
         self._every_member = every_member
         self._give_up_ns = 0
 
-    def run(self, together: Together) -> None:
+    def run(self, together: TaskRunner) -> None:
         """Reads all keys, and returns when that is done or the time is up. `together` runs the readers."""
         self._give_up_ns = self._clock() + int(LIMIT_S * 1e9)
-        readers = 1 if len(self._reads) <= KEYS_OF_ONE and not self._every_member else READERS
+        readers = 1 if len(self._reads) <= MAX_KEYS_FOR_ONE_READER and not self._every_member else READERS
         ends = [len(self._reads) * reader // readers for reader in range(readers + 1)]
-        together([partial(self._read, *stretch) for stretch in pairwise(ends)])
+        together([partial(self._read_range, *stretch) for stretch in pairwise(ends)])
 
-    def _read(self, begin: int, end: int) -> None:
+    def _read_range(self, begin: int, end: int) -> None:
         """Reads one reader's range of keys."""
         clients = self._clients()
         choices = [[client] for client in clients] if self._every_member else [list(clients)]
-        failures: Counter[Client] = Counter()
+        failures: Counter[LoadClient] = Counter()
         try:
             for number in range(begin, end):
-                if not all(self._read_at_one(number, choice, failures) for choice in choices):
+                if not all(self._read_from_any(number, choice, failures) for choice in choices):
                     self.unread += 1
         finally:
             for client in clients:
                 client.close()
 
-    def _read_at_one(self, number: int, clients: Sequence[Client], failures: Counter[Client]) -> bool:
+    def _read_from_any(
+        self, number: int, clients: Sequence[LoadClient], failures: Counter[LoadClient]
+    ) -> bool:
         """Tries the read with the clients in turn until one succeeds; returns False if time ran out."""
         attempt = number
         while self._clock() < self._give_up_ns:
-            if all(failures[client] >= TRIES for client in clients):
+            if all(failures[client] >= MAX_FAILURES_IN_A_ROW for client in clients):
                 failures.clear()
-            answering = [client for client in clients if failures[client] < TRIES]
+            answering = [client for client in clients if failures[client] < MAX_FAILURES_IN_A_ROW]
             client = answering[attempt % len(answering)]
             if client.perform(self._reads[number], None).type == "ok":
                 failures[client] = 0

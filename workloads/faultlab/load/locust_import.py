@@ -6,20 +6,20 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib import metadata
 
-from faultlab.fast_imports import without_collections
+from faultlab.fast_imports import pause_garbage_collection
 
 
 def import_locust(module: str = "locust") -> None:
     """Imports a module of Locust, which patches the whole process with gevent."""
     # Locust's warnings about its own imports would precede the reason why a Locust file cannot start.
     show, warnings.showwarning = warnings.showwarning, lambda *_, **__: None
-    with without_collections(), _entry_points_read_once():
+    with pause_garbage_collection(), _cache_entry_points():
         importlib.import_module(module)
     warnings.showwarning = show
 
 
 @contextmanager
-def _entry_points_read_once() -> Iterator[None]:
+def _cache_entry_points() -> Iterator[None]:
     """Reads the installed entry points only once within the block.
 
     gevent looks for plugins before and after each module that it patches, and each time Python would read the

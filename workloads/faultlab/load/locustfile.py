@@ -13,14 +13,14 @@ from locust.env import Environment
 from locust.exception import StopUser
 
 from faultlab.contract.load import LoadConfig
-from faultlab.load.client import Client
+from faultlab.load.client import LoadClient
 from faultlab.load.coordinator import Coordinator
-from faultlab.load.dialects import DIALECTS
+from faultlab.load.dialects import DRIVERS
 from faultlab.load.own_client.log import keep_log
 from faultlab.load.own_client.worker import OwnClientWorker
 from faultlab.load.routes import add_routes
-from faultlab.load.stats.successes import EVERY_S, Successes
-from faultlab.load.worker import Worker
+from faultlab.load.stats.successes import FLUSH_INTERVAL_S, SuccessBuffer
+from faultlab.load.worker import StoreWorker
 
 log = logging.getLogger("faultlab.load")
 
@@ -29,13 +29,13 @@ START_NS = int(os.environ["FAULTLAB_LOAD_START_NS"])
 PAUSE_AFTER_FAILURE_S = 0.05
 """A closed loop over a member that refuses at once would otherwise spin."""
 
-TURN_S = 0.25
+TASK_DURATION_S = 0.25
 """The longest time before a user notices that it should stop."""
-PROTOCOL = DIALECTS[CONFIG.speaks].protocol if CONFIG.own_client is None else "client"
+PROTOCOL = DRIVERS[CONFIG.speaks].protocol if CONFIG.own_client is None else "client"
 
 
-def _new_worker(number: int) -> Worker:
-    kind = Worker if CONFIG.own_client is None else OwnClientWorker
+def _new_worker(number: int) -> StoreWorker:
+    kind = StoreWorker if CONFIG.own_client is None else OwnClientWorker
     return kind(
         CONFIG,
         number=number,
@@ -47,7 +47,7 @@ def _new_worker(number: int) -> Worker:
 
 
 coordinator = Coordinator(CONFIG, START_NS, _new_worker)
-successes: Successes
+successes: SuccessBuffer
 """The counter of successful operations. It is created once Locust's statistics exist."""
 
 
@@ -59,7 +59,7 @@ class MemberUser(User):
     def on_start(self) -> None:
         if coordinator.worker is None:
             raise StopUser
-        self.client: Client = coordinator.worker.new_client()
+        self.client: LoadClient = coordinator.worker.new_client()
 
     def on_stop(self) -> None:
         if coordinator.worker is not None:
@@ -73,7 +73,7 @@ class MemberUser(User):
         worker = coordinator.worker
         if worker is None:
             raise StopUser
-        until = time.monotonic() + TURN_S
+        until = time.monotonic() + TASK_DURATION_S
         while time.monotonic() < until:
             done = worker.run_one(self.client)
             if done is None:
@@ -96,14 +96,14 @@ class MemberUser(User):
 
 def _flush_successes() -> None:
     while True:
-        gevent.sleep(EVERY_S)
+        gevent.sleep(FLUSH_INTERVAL_S)
         successes.flush()
 
 
 @events.init.add_listener
 def _on_init(environment: Environment, **_: Any) -> None:
     global successes
-    successes = Successes(environment.stats, PROTOCOL, time.time)
+    successes = SuccessBuffer(environment.stats, PROTOCOL, time.time)
     gevent.spawn(_flush_successes)
     if CONFIG.own_client is not None:
         keep_log(Path(CONFIG.data_dir), environment.web_ui)

@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 
 from faultlab.contract.addresses import ALL_ADDRESSES, bare_host
-from faultlab.contract.load import MOST_NEW_KEYS, SERVICE_PROTOCOLS, Keys, LoadConfig
+from faultlab.contract.load import MAX_SEQUENTIAL_KEYS, SERVICE_PROTOCOLS, Keys, LoadConfig
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab.load import dialects, plan
@@ -18,8 +18,8 @@ from faultlab.load.locust_import import import_locust
 from faultlab.load.login import read_login
 from faultlab.load.own_client import preparation as own_client
 from faultlab.load.service import settings
-from faultlab.load.service.errors import Unusable
-from faultlab.load.service.masking import SECRETS, mask_output, placeholder_problem
+from faultlab.load.service.errors import LocustfileError
+from faultlab.load.service.masking import SECRETS, find_placeholder_problem, mask_output
 from faultlab.load.service.own_file import config_file, prepare, working_copy
 
 EPILOG = "Locust's page is on the port; beside it /faultlab/status, /faultlab/finish, /faultlab/history."
@@ -29,10 +29,10 @@ def main() -> None:
     """Runs the load. Exits with 2 and one line if the configuration is unusable, and otherwise with Locust's
     code.
     """
-    options = _parser().parse_args()
+    options = _build_parser().parse_args()
     try:
         config = msgspec.json.decode(options.config.read_bytes(), type=LoadConfig)
-        problem = problem_of(config)
+        problem = find_config_problem(config)
         read_login(config)
     except (OSError, msgspec.DecodeError) as error:
         problem = str(error)
@@ -42,7 +42,7 @@ def main() -> None:
     os.environ["FAULTLAB_LOAD_CONFIG"] = str(options.config.absolute())
     try:
         _become_locust(config, options)
-    except Unusable as error:
+    except LocustfileError as error:
         print(error, file=sys.stderr)
         sys.exit(2)
 
@@ -50,26 +50,26 @@ def main() -> None:
 def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
     """Prepares the user's files, and then runs Locust's own `main` in this process."""
     if config.locustfile is not None:
-        if problem := placeholder_problem(config.locustfile):
-            raise Unusable(problem)
+        if problem := find_placeholder_problem(config.locustfile):
+            raise LocustfileError(problem)
         data_dir = Path(config.data_dir)
         try:
             prepare(config.locustfile, data_dir)
         finally:  # The error may repeat a secret too.
-            root, host = working_copy(config.locustfile, data_dir).root, settings.host_of(config)
+            root, host = working_copy(config.locustfile, data_dir).root, settings.build_host(config)
             SECRETS.learn_configuration(config.locustfile, host, root, config_file(data_dir))
             mask_output()
     if config.own_client is not None:
         own_client.prepare(config.own_client, Path(config.data_dir))
     os.environ["FAULTLAB_LOAD_START_NS"] = str(time.monotonic_ns())
-    sys.argv = ["locust", *_locust_arguments(config, options)]
+    sys.argv = ["locust", *_build_locust_arguments(config, options)]
     import_locust("locust.main")  # patches everything, so only after the checks
     from locust.main import main as locust_main
 
     locust_main()
 
 
-def _parser() -> argparse.ArgumentParser:
+def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="faultlab-load", description="Offers load to the members and records it.", epilog=EPILOG
     )
@@ -88,7 +88,7 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def problem_of(config: LoadConfig) -> str | None:
+def find_config_problem(config: LoadConfig) -> str | None:
     """Returns why a well-formed configuration is unusable, or None."""
     if not config.members:
         return "members is empty; name at least one"
@@ -96,7 +96,7 @@ def problem_of(config: LoadConfig) -> str | None:
         return "users, workers and keys.count must be at least 1"
     if config.users < config.workers:
         return f"{config.workers} workers for {config.users} users; use at most one worker for each user"
-    if problem := _problem_of_keys(config.keys):
+    if problem := _find_keys_problem(config.keys):
         return f"keys: {problem}"
     weights = msgspec.structs.astuple(config.mix)
     if min(weights) < 0:
@@ -107,28 +107,30 @@ def problem_of(config: LoadConfig) -> str | None:
     if config.arrival.mode == "constantRate" and (rate is None or rate <= 0):
         return "arrival: constantRate needs operationsPerSecond above 0"
     if config.own_client is not None or config.speaks == SPEAKS:
-        return plan.problem_of(config.shape, config.stop) or own_client.problem_of(config)
+        return plan.find_plan_problem(config.shape, config.stop) or own_client.find_config_problem(config)
     is_service_load = config.speaks in SERVICE_PROTOCOLS or config.locustfile is not None
     if not is_service_load and config.reconnect_every_ms is not msgspec.UNSET:
         return f"reconnectEvery: only for a service, and this system speaks {config.speaks}; leave it out"
-    return plan.problem_of(config.shape, config.stop) or (
-        settings.problem_of(config) if is_service_load else dialects.problem_of(config)
+    return plan.find_plan_problem(config.shape, config.stop) or (
+        settings.find_config_problem(config) if is_service_load else dialects.find_config_problem(config)
     )
 
 
-def _problem_of_keys(keys: Keys) -> str | None:
+def _find_keys_problem(keys: Keys) -> str | None:
     if not 1 <= keys.hot_keys <= keys.count:
         return f"hotKeys must be at least 1, and at most count, which is {keys.count}"
     if not (0 <= keys.hot_reads <= 1 and 0 <= keys.hot_writes <= 1):
         return "hotReads and hotWrites are parts of the operations: at least 0 and at most 1"
     if keys.move_every_ms < 1:
         return "moveEveryMs must be at least 1"
-    if keys.distribution == "sequential" and keys.count > MOST_NEW_KEYS:
-        return f"count may be {MOST_NEW_KEYS} at most: each new key is read again when the load has ended"
+    if keys.distribution == "sequential" and keys.count > MAX_SEQUENTIAL_KEYS:
+        return (
+            f"count may be {MAX_SEQUENTIAL_KEYS} at most: each new key is read again when the load has ended"
+        )
     return None
 
 
-def _locust_arguments(config: LoadConfig, options: argparse.Namespace) -> list[str]:
+def _build_locust_arguments(config: LoadConfig, options: argparse.Namespace) -> list[str]:
     is_service_load = config.speaks in SERVICE_PROTOCOLS
     arguments = [
         "--locustfile",
@@ -141,13 +143,13 @@ def _locust_arguments(config: LoadConfig, options: argparse.Namespace) -> list[s
         str(settings.STOP_TIMEOUT_S),
     ]
     if is_service_load:
-        arguments += ["--host", settings.host_of(config)]
+        arguments += ["--host", settings.build_host(config)]
     if config.locustfile is not None:
         arguments += ["--config", str(config_file(Path(config.data_dir)))]
     if config.workers > 1:
         # Locust's default port is the same for all loads of a machine, so a second load's workers would join
         # the first.
-        port = str(_free_port())
+        port = str(_find_free_port())
         arguments += ["--processes", str(config.workers), "--master-bind-host", "127.0.0.1"]
         arguments += ["--master-bind-port", port, "--master-port", port]
     if options.headless:
@@ -157,20 +159,20 @@ def _locust_arguments(config: LoadConfig, options: argparse.Namespace) -> list[s
         "--headful",  # whatever a ~/.locust.conf in the image says
         "--autostart",
         "--web-host",
-        page_host(options.listen),
+        choose_page_host(options.listen),
         "--web-port",
         str(options.port),
     ]
 
 
-def _free_port() -> int:
+def _find_free_port() -> int:
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port: int = probe.getsockname()[1]
         return port
 
 
-def page_host(listen: str) -> str:
+def choose_page_host(listen: str) -> str:
     """Returns the address for Locust's one socket.
 
     Bound to `::`, it takes both families if the kernel has both.

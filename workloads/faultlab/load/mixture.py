@@ -13,7 +13,7 @@ from faultlab.contract.load import Keys, Mix, TransactionSettings
 from faultlab.history.events import Event
 from faultlab.history.operations import READS
 from faultlab.load.distributions import DISTRIBUTIONS
-from faultlab.load.weighted_choice import chooser
+from faultlab.load.weighted_choice import make_chooser
 from faultlab.load.workloads import WORKLOADS
 from faultlab.load.workloads.contract import (
     READ,
@@ -27,7 +27,7 @@ from faultlab.load.workloads.contract import (
 from faultlab.load.workloads.list_transactions import ListTransactions
 
 
-class Mixture:
+class WorkloadMix:
     """The workloads of one process, mixed with the weights of a LoadTest.
 
     Reads are spread over the workloads in the same proportion as their writes. A workload without weight is
@@ -66,11 +66,11 @@ class Mixture:
         weights: Mapping[str, int] = msgspec.structs.asdict(mix) if isinstance(mix, Mix) else mix
         self._workloads: dict[str, Workload] = {name: make(keyspace) for name, make in WORKLOADS.items()}
         # What has no weight is never drawn, so a workload at the table's end leaves old seeds as they were.
-        self._changes: dict[str, Workload] = {}
+        self._workload_by_write: dict[str, Workload] = {}
         for workload in self._workloads.values():
-            self._changes |= dict.fromkeys(workload.changes, workload)
-        kinds = tuple(weights) if sole else (READ, *self._changes)
-        self._choose = chooser(self._random, kinds, list(accumulate(weights[f] for f in kinds)))
+            self._workload_by_write |= dict.fromkeys(workload.changes, workload)
+        kinds = tuple(weights) if sole else (READ, *self._workload_by_write)
+        self._choose = make_chooser(self._random, kinds, list(accumulate(weights[f] for f in kinds)))
         shares: dict[str, int] = {}
         for name, workload in self._workloads.items():
             shares[name] = sum(weights.get(f, 0) for f in workload.changes)
@@ -81,7 +81,7 @@ class Mixture:
         self._keys = DISTRIBUTIONS[keys.distribution](keys, self._random, worker, workers)
         self._on_lists = ListTransactions(keyspace, transactions, self._random) if transactions else None
         self._sole: SoleWorkload | None = sole(keyspace, self._random) if sole else self._on_lists
-        self.ever_new = keys.distribution == "sequential" or transactions is not None
+        self.has_unbounded_keys = keys.distribution == "sequential" or transactions is not None
         """Whether most keys may never be created. `final_reads` would then read them in vain."""
 
     @property
@@ -93,22 +93,22 @@ class Mixture:
         and, for a moving hot spot, the time."""
         f = self._choose()
         number = self._keys.next(reads=f in READS, at_s=at_s)
-        workload = self._sole or (self._changes[f] if f != READ else self._read())
+        workload = self._sole or (self._workload_by_write[f] if f != READ else self._pick_workload_to_read())
         return workload.draw(f, number)
 
-    def last(self) -> list[Invocation]:
+    def final_reads(self) -> list[Invocation]:
         """Returns the final reads of all workloads in the mix."""
         reads: list[Invocation] = []
         for workload in self._mixed:
             reads += workload.last()
         return reads
 
-    def last_of(self, history: Iterable[Event]) -> list[Invocation]:
+    def final_reads_of(self, history: Iterable[Event]) -> list[Invocation]:
         """Returns the final reads of only those keys that a history may have changed, sorted by key."""
         changed = {
-            event.key: (self._sole or self._changes[event.f]).type
+            event.key: (self._sole or self._workload_by_write[event.f]).type
             for event in history
-            if event.type == "invoke" and event.f in self._changes and event.key is not None
+            if event.type == "invoke" and event.f in self._workload_by_write and event.key is not None
         }
         return [Invocation(READ, key, None, changed[key]) for key in sorted(changed)]
 
@@ -116,7 +116,7 @@ class Mixture:
         """Sends the operation once through its workload."""
         return (self._sole or self._workloads[operation.type]).perform(channel, operation, timeout_s)
 
-    def _read(self) -> Workload:
+    def _pick_workload_to_read(self) -> Workload:
         if len(self._mixed) == 1:
             return self._mixed[0]
         return self._random.choices(self._mixed, self._shares)[0]

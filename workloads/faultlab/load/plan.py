@@ -5,13 +5,13 @@ from typing import Final
 
 from faultlab.contract.load import LoadPace, Shape, Stop
 
-MEASURED_S: Final = 2.5
+MIN_MEASURED_S: Final = 2.5
 """The minimum measurement time before errors or latency can end the load."""
-FEWEST: Final = 20
+MIN_MEASURED_OPERATIONS: Final = 20
 """The minimum number of operations in that measurement."""
 
 
-def times_at(shape: Shape | None, at_ms: float) -> float:
+def multiplier_at(shape: Shape | None, at_ms: float) -> float:
     """Returns the load's multiplier at `at_ms` into the shape."""
     if shape is None or at_ms < 0:
         return 1.0
@@ -31,7 +31,9 @@ def times_at(shape: Shape | None, at_ms: float) -> float:
     return multiplier
 
 
-def why_ended(stop: Stop | None, at_ms: float, operations: int, pace: LoadPace | None) -> str:
+def describe_met_stop_condition(
+    stop: Stop | None, at_ms: float, operations: int, pace: LoadPace | None
+) -> str:
     """Describes the stop condition met at `at_ms`; empty if none is."""
     if stop is None:
         return ""
@@ -39,7 +41,11 @@ def why_ended(stop: Stop | None, at_ms: float, operations: int, pace: LoadPace |
         return f"after {stop.after_ms / 1000:g} s"
     if stop.operations is not None and operations >= stop.operations:
         return f"after {operations} operations"
-    if pace is None or pace.seconds < MEASURED_S or pace.seconds * pace.operations_per_second < FEWEST:
+    if (
+        pace is None
+        or pace.seconds < MIN_MEASURED_S
+        or pace.seconds * pace.operations_per_second < MIN_MEASURED_OPERATIONS
+    ):
         return ""
     errors = pace.errors_per_second / pace.operations_per_second
     if stop.error_rate is not None and errors >= stop.error_rate:
@@ -49,7 +55,7 @@ def why_ended(stop: Stop | None, at_ms: float, operations: int, pace: LoadPace |
     return ""
 
 
-def problem_of(shape: Shape | None, stop: Stop | None) -> str | None:
+def find_plan_problem(shape: Shape | None, stop: Stop | None) -> str | None:
     """Returns why a plan is unusable, or None."""
     if shape is not None:
         kinds = [shape.steps, shape.spikes, shape.waves]

@@ -9,9 +9,9 @@ from collections.abc import Callable
 from typing import Final
 
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.contract import Connect, Connected, Misconfigured, NotSent, Unanswered
+from faultlab.load.dialects.contract import Connect, MemberConnection, Misconfigured, NotSent, Unanswered
 
-SILENT_NS: Final = 3_000_000_000
+MAX_SILENCE_NS: Final = 3_000_000_000
 """How long a member may hang up on every client from the load's start."""
 
 
@@ -26,7 +26,7 @@ class ProtocolCheck:
         self._verified: set[str] = set()
         self._silent_since: dict[str, int] = {}
 
-    def connect(self, member: PeerAddress, timeout_s: float) -> Connected:
+    def connect(self, member: PeerAddress, timeout_s: float) -> MemberConnection:
         """Connects to a member, and aborts the load on a protocol mismatch."""
         try:
             connection = self._connect(member, timeout_s)
@@ -40,7 +40,7 @@ class ProtocolCheck:
     def _check_failure(self, member: str, error: NotSent) -> None:
         if not isinstance(error, Unanswered):
             self._silent_since.pop(member, None)
-        elif self._clock() - self._silent_since.setdefault(member, self._clock()) >= SILENT_NS:
+        elif self._clock() - self._silent_since.setdefault(member, self._clock()) >= MAX_SILENCE_NS:
             self._give_up(str(error))
         if isinstance(error, Misconfigured):
             self._give_up(str(error))

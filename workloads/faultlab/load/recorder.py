@@ -25,8 +25,8 @@ from faultlab.contract.load import (
     percentile,
 )
 from faultlab.history.events import Event, EventType, encode_event
-from faultlab.history.operations import UNEQUAL
-from faultlab.load.stats.errors import Errors
+from faultlab.history.operations import CAS_MISMATCH
+from faultlab.load.stats.errors import ErrorCounter
 from faultlab.load.stats.members import MemberCounter
 from faultlab.load.workloads import MODELS
 from faultlab.load.workloads.contract import Invocation
@@ -35,14 +35,14 @@ BUSY = "BUSY"
 """The error code for a request rejected because of overload."""
 INFERRED_TYPES = frozenset({"register", "list", "counter", "decision"})
 """The workloads whose model the checker infers from `f`, so that their events need not name it."""
-BUFFER = 256 * 1024
+BUFFER_BYTES = 256 * 1024
 """The size of the history's write buffer in bytes; readers flush it first."""
-FORGET_EVERY = 256
+PRUNE_EVERY = 256
 """The number of completions between prunings of old ones."""
 WINDOW_NS = 1_000_000_000
 PACE_NS = 3 * WINDOW_NS
 """The throughput window: one bad second says little about a machine."""
-LINES_AT_ONCE = 1000
+LINES_PER_CHUNK = 1000
 _TIME = attrgetter("time")
 
 
@@ -60,7 +60,7 @@ class Completion(msgspec.Struct, gc=False):
     """
 
 
-class Recorder:
+class HistoryRecorder:
     """Records the history of one worker process in a file of its own, and keeps its statistics.
 
     `clock` returns nanoseconds (CLOCK_MONOTONIC, which all processes of one kernel share). `start_ns` is the
@@ -68,7 +68,7 @@ class Recorder:
     """
 
     def __init__(self, path: Path | None, *, worker: int, start_ns: int, clock: Callable[[], int]) -> None:
-        self._file = path.open("wb", BUFFER) if path else None
+        self._file = path.open("wb", BUFFER_BYTES) if path else None
         self._clock = clock
         self._start_ns = start_ns
         self._first_process = worker * PROCESSES_PER_WORKER
@@ -78,7 +78,7 @@ class Recorder:
         self.totals = {"ok": 0, "fail": 0, "info": 0}
         self.busy = 0
         """The number of failures caused by overload."""
-        self.errors = Errors()
+        self.errors = ErrorCounter()
         self._members = MemberCounter()
         self.has_written = False
         self.write_problem = ""
@@ -141,7 +141,7 @@ class Recorder:
         now_ns = self._clock()
         latency_ms = (now_ns - since_ns) / 1e6
         self.open -= 1
-        is_served = outcome == "ok" or error == UNEQUAL
+        is_served = outcome == "ok" or error == CAS_MISMATCH
         self._members.complete(process, member, now_ns, None if is_served else error or "no reason given")
         if not self.has_written and not operation.reads_only:
             self.has_written, self.write_problem = outcome == "ok", error or ""
@@ -176,14 +176,14 @@ class Recorder:
         if outcome == "ok":
             self.latencies[bisect_left(LATENCY_BOUNDS_S, latency_ms / 1000)] += 1
             self.latency_sum_s += latency_ms / 1000
-        elif error != UNEQUAL:
+        elif error != CAS_MISMATCH:
             answered = False
             reason = error or "no reason given"
             self.busy += outcome == "fail" and reason.startswith(BUSY)
             self.errors.add(outcome, reason, now_ns)
         self._completions.append(Completion(now_ns, outcome, latency_ms, member, answered, waits_by_design))
-        if not len(self._completions) % FORGET_EVERY:
-            self._forget(now_ns)
+        if not len(self._completions) % PRUNE_EVERY:
+            self._prune(now_ns)
 
     def note(self, event: Event) -> None:
         """Records an event that is not an operation."""
@@ -218,7 +218,7 @@ class Recorder:
     def window(self) -> LoadWindow:
         """Summarizes the last second."""
         now_ns = self._clock()
-        self._forget(now_ns)
+        self._prune(now_ns)
         completions = self._completed_since(now_ns - WINDOW_NS)
         outcomes = [completion.outcome for completion in completions]
         latencies = sorted(completion.latency_ms for completion in completions if completion.outcome == "ok")
@@ -253,7 +253,7 @@ class Recorder:
             completions.append(completion)
         return completions
 
-    def _forget(self, now_ns: int) -> None:
+    def _prune(self, now_ns: int) -> None:
         while self._completions and self._completions[0].at_ns < now_ns - PACE_NS:
             self._completions.popleft()
         while self._writes_offered and self._writes_offered[0] < now_ns - WINDOW_NS:
@@ -299,25 +299,25 @@ def late_path(data_dir: str, worker: int) -> Path:
     return Path(data_dir) / f"late-{worker}.ndjson"
 
 
-def merged_history(config: LoadConfig, changes: Sequence[Event]) -> Iterator[bytes]:
+def merge_history(config: LoadConfig, changes: Sequence[Event]) -> Iterator[bytes]:
     """Yields the history so far as NDJSON, in the order of time. `changes` are the changes to the load."""
     workers = range(config.workers)
     paths = [history_path(config.data_dir, worker) for worker in workers]
     late: list[Event] = []
     for worker in workers:
         if (late_file := late_path(config.data_dir, worker)).exists():
-            late += _whole_events(late_file)
+            late += _read_complete_events(late_file)
     late.sort(key=_TIME)
     if len(paths) == 1 and not changes and not late:
-        yield from _chunks(paths[0])
+        yield from _read_chunks(paths[0])
         return
-    streams: list[Iterable[Event]] = [_whole_events(path) for path in paths if path.exists()]
+    streams: list[Iterable[Event]] = [_read_complete_events(path) for path in paths if path.exists()]
     events = heapq.merge(*streams, late, changes, key=_TIME)
-    while lines := b"".join(encode_event(event) + b"\n" for event in islice(events, LINES_AT_ONCE)):
+    while lines := b"".join(encode_event(event) + b"\n" for event in islice(events, LINES_PER_CHUNK)):
         yield lines
 
 
-def _whole_events(path: Path) -> Iterator[Event]:
+def _read_complete_events(path: Path) -> Iterator[Event]:
     """Yields a file's events, without a torn last line: its worker was killed in that write, or is still in
     it.
     """
@@ -326,7 +326,7 @@ def _whole_events(path: Path) -> Iterator[Event]:
         yield from map(decoder.decode, takewhile(lambda line: line.endswith(b"\n"), stream))
 
 
-def _chunks(path: Path) -> Iterator[bytes]:
+def _read_chunks(path: Path) -> Iterator[bytes]:
     if not path.exists():
         return
     with path.open("rb") as stream:

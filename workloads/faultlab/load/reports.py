@@ -50,7 +50,7 @@ class WorkerReport(msgspec.Struct):
     pid: int = msgspec.field(default_factory=os.getpid)
 
 
-def report_of(worker: BaseWorker) -> WorkerReport:
+def build_report(worker: BaseWorker) -> WorkerReport:
     """Builds a current report, without ticks and errors, which only the Faults tab needs."""
     recorder = worker.recorder
     return WorkerReport(
@@ -78,7 +78,7 @@ def report_of(worker: BaseWorker) -> WorkerReport:
     )
 
 
-def failed_if_dead(report: WorkerReport) -> WorkerReport:
+def mark_failed_if_dead(report: WorkerReport) -> WorkerReport:
     """Marks the last report of a worker as failed if its process ended before it finished.
 
     Workers are the master's children, and gevent reaps them. A missed heartbeat would not tell a dead worker

@@ -11,9 +11,9 @@ from flask import Flask, Response, request
 from locust.env import Environment
 
 from faultlab.contract.load import TOKEN_DIGEST, LoadOffer
-from faultlab.contract.spreadsheets import without_formulas
+from faultlab.contract.spreadsheets import neutralize_formulas
 from faultlab.load.coordinator import Coordinator
-from faultlab.load.dialects.addresses import is_address
+from faultlab.load.dialects.addresses import is_ip_address
 from faultlab.load.faults_tab import FaultsTab
 from faultlab.load.service.responses import merge_samples
 
@@ -29,21 +29,21 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
         return
     FaultsTab(coordinator, environment.web_ui)
     app: Flask = environment.web_ui.app
-    environment.events.test_stopping.add_listener(lambda **_: coordinator.stopping())
-    environment.events.reset_stats.add_listener(lambda **_: coordinator.statistics_reset())
+    environment.events.test_stopping.add_listener(lambda **_: coordinator.on_stopping())
+    environment.events.reset_stats.add_listener(lambda **_: coordinator.on_statistics_reset())
 
     @app.after_request
     def record_user_count(response: Response) -> Response:
         """Records the requested user count, for which Locust has no event."""
         if request.path.endswith("/swarm") and (response.get_json(silent=True) or {}).get("success"):
-            coordinator.users_asked(int(request.form["user_count"]), "page")
+            coordinator.on_users_requested(int(request.form["user_count"]), "page")
         return response
 
     @app.after_request
     def escape_formulas(response: Response) -> Response:
         """Escapes spreadsheet formulas in the tables under Download Data. A streamed file is left alone."""
         if response.mimetype == "text/csv" and not response.is_streamed:
-            response.set_data(without_formulas(response.get_data()))
+            response.set_data(neutralize_formulas(response.get_data()))
         return response
 
     @app.get("/faultlab/status")
@@ -59,12 +59,12 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
     def offer() -> Response:
         try:
             new_offer = msgspec.json.decode(request.get_data(), type=LoadOffer)
-            problem = coordinator.problem(new_offer)
+            problem = coordinator.find_offer_problem(new_offer)
         except msgspec.DecodeError as error:
             problem = f"not a LoadOffer: {error}"
         if problem:
             return Response(f"{problem}\n", status=400)
-        is_accepted = coordinator.offer(new_offer)
+        is_accepted = coordinator.apply_offer(new_offer)
         return Response("{}" if is_accepted else "the load ends\n", status=202 if is_accepted else 409)
 
     @app.post("/faultlab/addresses")
@@ -76,10 +76,10 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
         except msgspec.DecodeError as error:
             return Response(f"not addresses by member: {error}\n", status=400)
         if wrong := [
-            address for address in current.values() if address is not None and not is_address(address)
+            address for address in current.values() if address is not None and not is_ip_address(address)
         ]:
             return Response(f"not an IP address: {wrong[0]!r}\n", status=400)
-        coordinator.relocate(current)
+        coordinator.update_addresses(current)
         return Response("{}", status=202, mimetype="application/json")
 
     @app.get("/faultlab/responses")

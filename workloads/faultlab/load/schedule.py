@@ -15,7 +15,7 @@ MISSED_AFTER_NS = 1_000_000_000
 """A scheduled operation that nobody was free to start this long after its time is given up."""
 
 
-class Schedule:
+class ArrivalSchedule:
     """Hands out intended start times, in nanoseconds on the caller's clock.
 
     The schedule begins with the first call of `take`, not when the process started, and again after
@@ -24,22 +24,22 @@ class Schedule:
 
     def __init__(self, arrival: Arrival, *, workers: int) -> None:
         self._workers = workers
-        self._interval_ns = self._interval(arrival.rate)
+        self._interval_ns = self._interval_ns_at(arrival.rate)
         self._start_ns: int | None = None
         self._next = 0
         self._overdue: deque[int] = deque()
         """The arrivals from before the last `adjust_rate` that no user was free to start yet."""
         self.missed = 0
         """The number of arrivals that were given up."""
-        self.edition = 0
+        self.generation = 0
         """The number of rate changes so far. A time that was taken before a change is invalid."""
 
-    def follow(self, rate: float | None, now_ns: int) -> None:
+    def reset_rate(self, rate: float | None, now_ns: int) -> None:
         """Restarts the schedule with these arrivals per second over all workers; None selects a closed loop.
 
         Overdue arrivals are given up, since they were due at a rate that no longer applies.
         """
-        interval_ns = self._interval(rate)
+        interval_ns = self._interval_ns_at(rate)
         if interval_ns == self._interval_ns:
             return
         if self._interval_ns is not None and self._start_ns is not None:
@@ -47,15 +47,15 @@ class Schedule:
         self._interval_ns, self._start_ns, self._next = interval_ns, None, 0
         self.missed += len(self._overdue)
         self._overdue.clear()
-        self.edition += 1
+        self.generation += 1
 
-    def steer(self, rate: float, now_ns: int) -> None:
+    def adjust_rate(self, rate: float, now_ns: int) -> None:
         """Changes to another constant rate without a break.
 
         Overdue arrivals stay due, and the same fraction of the wait for the next arrival is left. So however
         often the rate changes, the number of arrivals is its integral.
         """
-        before_ns, interval_ns = self._interval_ns, self._interval(rate)
+        before_ns, interval_ns = self._interval_ns, self._interval_ns_at(rate)
         if interval_ns == before_ns or interval_ns is None:
             return
         self._interval_ns = interval_ns
@@ -67,7 +67,7 @@ class Schedule:
         self.missed += max(0, min(first, due) - self._next)
         self._overdue.extend(self._start_ns + int(number * before_ns) for number in range(first, due))
         self._start_ns, self._next = now_ns + int((due - passed) * interval_ns), 0
-        self.edition += 1
+        self.generation += 1
 
     def take(self, now_ns: int) -> int | None:
         """Returns the intended time of the caller's next operation; None in a closed loop, where it starts at
@@ -90,5 +90,5 @@ class Schedule:
         self._next += 1
         return intended
 
-    def _interval(self, rate: float | None) -> float | None:
+    def _interval_ns_at(self, rate: float | None) -> float | None:
         return 1e9 * self._workers / rate if rate else None

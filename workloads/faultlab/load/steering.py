@@ -6,14 +6,14 @@ from typing import Final, Protocol
 import gevent
 
 from faultlab.contract.load import LoadConfig, LoadPhase
-from faultlab.load.plan import times_at, why_ended
+from faultlab.load.plan import describe_met_stop_condition, multiplier_at
 from faultlab.load.recorder import merge_paces
 from faultlab.load.reports import WorkerReport
 
 POLL_S: Final = 0.25
 
 
-class Steered(Protocol):
+class SteerableLoad(Protocol):
     """What `Steering` needs of the whole load; `Coordinator` explains each member."""
 
     begun_ns: int | None
@@ -23,7 +23,7 @@ class Steered(Protocol):
 
     def reports(self) -> list[WorkerReport]: ...
 
-    def multiply(self, times: float) -> None: ...
+    def set_multiplier(self, multiplier: float) -> None: ...
 
     def end(self, why: str) -> None: ...
 
@@ -31,7 +31,7 @@ class Steered(Protocol):
 class Steering:
     """Steers one load until it ends."""
 
-    def __init__(self, load: Steered, config: LoadConfig) -> None:
+    def __init__(self, load: SteerableLoad, config: LoadConfig) -> None:
         self._load = load
         self._config = config
 
@@ -51,13 +51,15 @@ class Steering:
                 continue
             at_ms = (time.monotonic_ns() - begun_ns) / 1e6
             done = sum(sum(report.totals.values()) for report in reports)
-            reason = why_ended(config.stop, at_ms, done, merge_paces([report.pace for report in reports]))
+            reason = describe_met_stop_condition(
+                config.stop, at_ms, done, merge_paces([report.pace for report in reports])
+            )
             if config.stop and config.stop.long_fork and any(report.saw_long_fork for report in reports):
                 reason = "as it had seen a long fork"
             if reason:
                 load.end(reason)
                 return
-            load.multiply(times_at(config.shape, at_ms))
+            load.set_multiplier(multiplier_at(config.shape, at_ms))
 
     def _begun_ns(self, reports: list[WorkerReport]) -> int | None:
         """Returns the time from which the shape and the stop conditions count; None before that."""

@@ -8,7 +8,7 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-def chooser(
+def make_chooser(
     generator: random.Random, population: Sequence[T], cum_weights: Sequence[float]
 ) -> Callable[[], T]:
     """Returns a function that draws like `generator.choices(population, cum_weights=cum_weights)[0]`."""

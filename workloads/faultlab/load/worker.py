@@ -13,20 +13,20 @@ from faultlab.contract.member import PeerAddress
 from faultlab.contract.responses import ResponseSample
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
-from faultlab.load.client import Client, OperationResult
-from faultlab.load.dialects import DIALECTS
-from faultlab.load.dialects.addresses import following
-from faultlab.load.dialects.contract import Connect, Dialect, Router
-from faultlab.load.dialects.fixed_map import FixedMap
-from faultlab.load.final_read import FinalRead, Together, one_by_one
+from faultlab.load.client import LoadClient, OperationResult
+from faultlab.load.dialects import DRIVERS
+from faultlab.load.dialects.addresses import follow_pod_changes
+from faultlab.load.dialects.contract import Connect, Driver, KeyRouter
+from faultlab.load.dialects.fixed_map import FixedSlotMap
+from faultlab.load.final_read import FinalRead, TaskRunner, run_sequentially
 from faultlab.load.login import read_login
-from faultlab.load.mixture import Mixture
+from faultlab.load.mixture import WorkloadMix
 from faultlab.load.protocol_check import ProtocolCheck
-from faultlab.load.recorder import Recorder, history_path
-from faultlab.load.schedule import Schedule
+from faultlab.load.recorder import HistoryRecorder, history_path
+from faultlab.load.schedule import ArrivalSchedule
 from faultlab.load.workloads.contract import Invocation
 
-LONGEST_SLEEP_S = 0.25
+MAX_SLEEP_S = 0.25
 """How often a waiting client checks whether the schedule has changed."""
 SETTLED_AFTER_NS = 1_000_000_000
 """The time excluded from measurement after a change of rate or users, while queues settle."""
@@ -40,7 +40,7 @@ class BaseWorker(ABC):
     def __init__(
         self,
         config: LoadConfig,
-        recorder: Recorder,
+        recorder: HistoryRecorder,
         *,
         workers: int,
         sleep: Callable[[float], None],
@@ -53,7 +53,7 @@ class BaseWorker(ABC):
         self.phase: WorkerPhase = "starting"
         self.problem = ""
         """Why the phase is `failed`."""
-        self._schedule = Schedule(config.arrival, workers=workers)
+        self._schedule = ArrivalSchedule(config.arrival, workers=workers)
         self._changed_ns: int | None = None
         """When the users or the rate last changed."""
         self.responses: list[ResponseSample] = []
@@ -78,16 +78,16 @@ class BaseWorker(ABC):
     def missed(self) -> int:
         return self._schedule.missed
 
-    def follow(self, rate: float | None) -> None:
+    def reset_rate(self, rate: float | None) -> None:
         """Sets the total rate of all workers, in operations per second; None for a closed loop."""
-        now_ns, generation = self._clock(), self._schedule.edition
-        self._schedule.follow(rate, now_ns)
-        if self._schedule.edition != generation:
+        now_ns, generation = self._clock(), self._schedule.generation
+        self._schedule.reset_rate(rate, now_ns)
+        if self._schedule.generation != generation:
             self._changed_ns = now_ns
 
-    def steer(self, rate: float) -> None:
+    def adjust_rate(self, rate: float) -> None:
         """Changes the rate for the load's shape, without restarting the schedule or the measurement."""
-        self._schedule.steer(rate, self._clock())
+        self._schedule.adjust_rate(rate, self._clock())
 
     def longest_wait_ms(self) -> float:
         """Returns how long the oldest open request has waited; 0 for a store, whose operations time out."""
@@ -117,20 +117,20 @@ class BaseWorker(ABC):
         if self.phase in ("starting", "running"):
             self.phase, self.problem = "failed", problem
 
-    def _wait_for_turn(self) -> int | None:
+    def _wait_for_arrival(self) -> int | None:
         """Waits for the next arrival and returns its scheduled time; a rate change reschedules it."""
-        generation, intended_ns = self._schedule.edition, self._schedule.take(self._clock())
+        generation, intended_ns = self._schedule.generation, self._schedule.take(self._clock())
         while intended_ns is not None:
             left_s = max(intended_ns - self._clock(), 0) / 1e9
-            self._sleep(min(left_s, LONGEST_SLEEP_S))
-            if generation != self._schedule.edition and intended_ns > self._clock():
-                generation, intended_ns = self._schedule.edition, self._schedule.take(self._clock())
-            elif left_s <= LONGEST_SLEEP_S:
+            self._sleep(min(left_s, MAX_SLEEP_S))
+            if generation != self._schedule.generation and intended_ns > self._clock():
+                generation, intended_ns = self._schedule.generation, self._schedule.take(self._clock())
+            elif left_s <= MAX_SLEEP_S:
                 break
         return intended_ns
 
 
-class Worker(BaseWorker):
+class StoreWorker(BaseWorker):
     """A process whose clients read and write the keys of a store."""
 
     def __init__(
@@ -143,8 +143,8 @@ class Worker(BaseWorker):
         sleep: Callable[[float], None],
         clock: Callable[[], int] = time.monotonic_ns,
         connect: Connect | None = None,
-        together: Together = one_by_one,
-        dialect: Dialect | None = None,
+        together: TaskRunner = run_sequentially,
+        driver: Driver | None = None,
     ) -> None:
         """Creates the worker. Raises OSError if the login cannot be read.
 
@@ -152,17 +152,17 @@ class Worker(BaseWorker):
         `together` runs the readers of the final read, and `driver` is for a driver that is not in the table.
         """
         path = history_path(config.data_dir, number) if config.record else None
-        recorder = Recorder(path, worker=number, start_ns=start_ns, clock=clock)
+        recorder = HistoryRecorder(path, worker=number, start_ns=start_ns, clock=clock)
         super().__init__(config, recorder, workers=workers, sleep=sleep, clock=clock)
-        self._dialect = dialect or DIALECTS[config.speaks]
+        self._driver = driver or DRIVERS[config.speaks]
         self._login = read_login(config)
-        connect = connect or self._dialect.connect(config, self._login)
-        self._connect: Connect = following(ProtocolCheck(connect, self.give_up, clock).connect)
+        connect = connect or self._driver.connect(config, self._login)
+        self._connect: Connect = follow_pod_changes(ProtocolCheck(connect, self.give_up, clock).connect)
         self._together = together
         self._timeout_s = config.operation_timeout_ms / 1000
         self._number = number
         self.start_ns = start_ns
-        self._mixture = Mixture(
+        self._mixture = WorkloadMix(
             config.mix,
             config.keys,
             seed=config.seed,
@@ -171,13 +171,13 @@ class Worker(BaseWorker):
             prefix=config.key_prefix,
             transactions=config.transactions,
         )
-        self._clients: list[Client] = []
+        self._clients: list[LoadClient] = []
         """The active clients; a client's index determines its home member."""
         self._finishing = False
 
-    def new_client(self) -> Client:
+    def new_client(self) -> LoadClient:
         """Returns a client for the next user. Home members are assigned round-robin, across workers too."""
-        client = self._client(
+        client = self._create_client(
             self._home_of(len(self._clients)), roam=self._config.roam, fixed_map=self._config.fixed_map
         )
         self._clients.append(client)
@@ -188,7 +188,7 @@ class Worker(BaseWorker):
     def saw_long_fork(self) -> bool:
         return self._mixture.saw_long_fork
 
-    def retire(self, client: Client) -> None:
+    def retire(self, client: LoadClient) -> None:
         """Removes the client of a stopped user.
 
         The last client takes over its home, so that members keep their shares.
@@ -201,11 +201,11 @@ class Worker(BaseWorker):
             last.set_home(self._home_of(index))
         self._changed_ns = self._clock()
 
-    def run_one(self, client: Client) -> tuple[Invocation, OperationResult] | None:
+    def run_one(self, client: LoadClient) -> tuple[Invocation, OperationResult] | None:
         """Waits for the next arrival, and returns the operation that it performed with its result; None once
         the run is ending.
         """
-        intended_ns = self._wait_for_turn()
+        intended_ns = self._wait_for_arrival()
         if self.phase not in ("starting", "running"):
             return None
         operation = self._mixture.draw((self._clock() - self.start_ns) / 1e9)
@@ -235,18 +235,18 @@ class Worker(BaseWorker):
         self.recorder.close()
         self.phase = "finished"
 
-    def _home_of(self, place: int) -> PeerAddress:
+    def _home_of(self, index: int) -> PeerAddress:
         members = self._config.members
-        return members[(place * max(self._config.workers, 1) + self._number) % len(members)]
+        return members[(index * max(self._config.workers, 1) + self._number) % len(members)]
 
-    def _client(
+    def _create_client(
         self, member: PeerAddress, *, roam: bool = False, fixed_map: bool = False, timeout_s: float = 0.0
-    ) -> Client:
-        config, driver = self._config, self._dialect
-        may_retry = config.retries and not fixed_map and (driver.sessions or driver.sent_again)
+    ) -> LoadClient:
+        config, driver = self._config, self._driver
+        may_retry = config.retries and not fixed_map and (driver.sessions or driver.transient_errors)
         guide = driver.guide(config, self._connect) if driver.guide else None
-        route = guide.owner if isinstance(guide, Router) else None
-        return Client(
+        route = guide.owner if isinstance(guide, KeyRouter) else None
+        return LoadClient(
             member,
             self.recorder,
             self._mixture,
@@ -254,10 +254,10 @@ class Worker(BaseWorker):
             members=config.members,
             retry_limit_s=config.retry_limit_ms / 1000 if may_retry else 0.0,
             sessions=config.sessions and driver.sessions,
-            sent_again=driver.sent_again,
+            transient_errors=driver.transient_errors,
             guide=guide,
             roam=roam,
-            route=FixedMap(config, self._connect).owner if fixed_map else route,
+            route=FixedSlotMap(config, self._connect).owner if fixed_map else route,
             sleep=self._sleep,
             connect=self._connect,
             clock=self._clock,
@@ -275,14 +275,18 @@ class Worker(BaseWorker):
             # The final read must show the store's state, not one member's possibly stale copy.
             transactions = transactions and msgspec.structs.replace(transactions, read_everywhere=False)
             config = msgspec.structs.replace(self._config, reads="linearizable", transactions=transactions)
-            self._connect = following(self._dialect.connect(config, self._login))
+            self._connect = follow_pod_changes(self._driver.connect(config, self._login))
         mixture, config = self._mixture, self._config
-        reads = mixture.last_of(self._events_so_far()) if mixture.ever_new else mixture.last()
+        reads = (
+            mixture.final_reads_of(self._events_so_far())
+            if mixture.has_unbounded_keys
+            else mixture.final_reads()
+        )
         if config.quiet_ms:
             self._sleep(config.quiet_ms / 1000)
         final_read = FinalRead(
             reads,
-            lambda: [self._client(member) for member in config.members],
+            lambda: [self._create_client(member) for member in config.members],
             every_member=config.read_every_member,
             sleep=self._sleep,
             clock=self._clock,

@@ -31,7 +31,7 @@ class Backend(NamedTuple):
     """Whether `make` takes `databases`: for each address, the number that follows it as in `HOST/2`."""
 
 
-def _redlock(
+def _create_redlock(
     addresses: list[tuple[str, int]],
     timeout_s: float,
     count: bool = False,
@@ -53,21 +53,23 @@ def _redlock(
     return Redlock(servers, count=count, delayed_restart=delayed_restart)
 
 
-def _redis(
-    addresses: list[tuple[str, int]], timeout_s: float, library: bool = False, **others: Any
+def _create_redis_lock(
+    addresses: list[tuple[str, int]], timeout_s: float, library: bool = False, **options: Any
 ) -> Locker:
     if len(addresses) > 1:
         raise LockError("redis:// is a lock on one server: write redlock:// for several")
     if not library:
-        return _redlock(addresses, timeout_s, **others)
+        return _create_redlock(addresses, timeout_s, **options)
     from faultlab.locks.libraries import RedisPyLock
 
-    if others.keys() & REDIS_OPTIONS.values():
+    if options.keys() & REDIS_OPTIONS.values():
         raise LockError("client=redis-py takes no other option")
-    return RedisPyLock(addresses[0], timeout_s, others["user"], others["password"], others["databases"][0])
+    return RedisPyLock(addresses[0], timeout_s, options["user"], options["password"], options["databases"][0])
 
 
-def _etcd(addresses: list[tuple[str, int]], timeout_s: float, library: bool = False, **login: Any) -> Locker:
+def _create_etcd_lock(
+    addresses: list[tuple[str, int]], timeout_s: float, library: bool = False, **login: Any
+) -> Locker:
     if library:
         from faultlab.locks.libraries import Etcd3Lock
 
@@ -77,7 +79,7 @@ def _etcd(addresses: list[tuple[str, int]], timeout_s: float, library: bool = Fa
     return EtcdLock(addresses, timeout_s, **login)
 
 
-def _raft(addresses: list[tuple[str, int]], timeout_s: float, **login: Any) -> Locker:
+def _create_raft_lock(addresses: list[tuple[str, int]], timeout_s: float, **login: Any) -> Locker:
     from faultlab.locks.raft import RaftLock
 
     return RaftLock(addresses, timeout_s, **login)
@@ -87,7 +89,7 @@ REDIS_OPTIONS: Final = {"tokens=counted": "count", "restarts=delayed": "delayed_
 
 SCHEMES: Final = {
     "redis": Backend(
-        _redis,
+        _create_redis_lock,
         6379,
         0.02,
         "redis://127.0.0.1",
@@ -95,12 +97,22 @@ SCHEMES: Final = {
         has_databases=True,
     ),
     "redlock": Backend(
-        _redlock, 6379, 0.05, "redlock://a:6379,b:6379,c:6379", options=REDIS_OPTIONS, has_databases=True
+        _create_redlock,
+        6379,
+        0.05,
+        "redlock://a:6379,b:6379,c:6379",
+        options=REDIS_OPTIONS,
+        has_databases=True,
     ),
     "etcd": Backend(
-        _etcd, 2379, 2.0, "etcd://127.0.0.1:2379", timeout_share=0.5, options={"client=etcd3": "library"}
+        _create_etcd_lock,
+        2379,
+        2.0,
+        "etcd://127.0.0.1:2379",
+        timeout_share=0.5,
+        options={"client=etcd3": "library"},
     ),
-    "raft": Backend(_raft, 7000, 0.05, "raft://127.0.0.1:7000", timeout_share=0.3),
+    "raft": Backend(_create_raft_lock, 7000, 0.05, "raft://127.0.0.1:7000", timeout_share=0.3),
 }
 """The backends by URL scheme. Their libraries are imported on use."""
 
@@ -127,20 +139,20 @@ def locker(url: str, lease_s: float, timeout_s: float | None = None) -> Locker:
     login, at, hosts = rest.rpartition("@")
     user, _, password = login.partition(":")
     servers = [host.strip().partition("/") for host in hosts.rstrip("/").split(",")]
-    addresses = [_address(host, backend.port, masked_url) for host, _, _ in servers]
+    addresses = [_parse_address(host, backend.port, masked_url) for host, _, _ in servers]
     # The database at the end of the URL applies to every server that names none.
-    databases = [_database(path or servers[-1][2], backend, scheme) for _, _, path in servers]
+    databases = [_parse_database(path or servers[-1][2], backend, scheme) for _, _, path in servers]
     return backend.make(
         addresses,
         timeout_s if timeout_s is not None else min(lease_s * backend.timeout_share, 1.0),
         user=unquote(user) or None if at else None,
         password=unquote(password) if at else None,
         **({"databases": databases} if backend.has_databases else {}),
-        **_options(query, backend, scheme),
+        **_parse_options(query, backend, scheme),
     )
 
 
-def _database(path: str, backend: Backend, scheme: str) -> int:
+def _parse_database(path: str, backend: Backend, scheme: str) -> int:
     if path in ("", "0"):
         return 0
     if not backend.has_databases:
@@ -150,7 +162,7 @@ def _database(path: str, backend: Backend, scheme: str) -> int:
     return int(path)
 
 
-def _options(query: str, backend: Backend, scheme: str) -> dict[str, bool]:
+def _parse_options(query: str, backend: Backend, scheme: str) -> dict[str, bool]:
     """Converts a URL's query into keyword arguments for the backend.
 
     Raises LockError for an unknown option.
@@ -163,11 +175,11 @@ def _options(query: str, backend: Backend, scheme: str) -> dict[str, bool]:
     return {backend.options[option]: True for option in requested}
 
 
-def _address(text: str, port: int, url: str) -> tuple[str, int]:
+def _parse_address(text: str, default_port: int, url: str) -> tuple[str, int]:
     """Parses `HOST`, `HOST:PORT` or `[::1]:PORT` into host and port. `url` is for the error message."""
     host, colon, port_text = text.rpartition(":")
     if not colon or text.endswith("]"):
-        host, port_text = text, str(port)
+        host, port_text = text, str(default_port)
     host = host.removeprefix("[").removesuffix("]")
     if not host or not re.fullmatch(r"[0-9]{1,5}", port_text) or not 0 < int(port_text) < 65536:
         raise LockError(f"{text!r} in {url!r} is not an address: write HOST or HOST:PORT")

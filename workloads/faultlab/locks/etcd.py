@@ -22,14 +22,14 @@ from typing import Any, Final, NamedTuple, Self, TypeVar
 from urllib.parse import quote
 
 from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, Locker, LockError, Lost, Unsure
-from faultlab.locks.etcd_client import EtcdClient, libraries
+from faultlab.locks.etcd_client import EtcdClient, import_libraries
 
 PREFIX: Final = "/faultlab/locks/"
 RETRY_S: Final = 0.05
 """The pause after a request that no member answered."""
-QUICK: Final = 0.25
+FAILOVER_TIMEOUT_SHARE: Final = 0.25
 """The share of the timeout after which another member is tried, as long as members reply quickly."""
-SLOWER: Final = 4
+MAX_SLOWDOWN: Final = 4
 """A reply may take this many times as long as the previous one."""
 RECHECK_AFTER_LEASES: Final = 3
 """Lease periods after which a waiter rechecks the queue even without a watch event."""
@@ -46,13 +46,13 @@ class Lease(NamedTuple):
     """Whether another hold may use it: no request in flight could still attach a key to it."""
 
 
-class Place(NamedTuple):
+class QueuePosition(NamedTuple):
     """A position in a lock's queue."""
 
     key: bytes
     revision: int
     """The key's create revision."""
-    first: int
+    first_revision: int
     """The create revision of the oldest key in the queue, whose owner holds the lock."""
     valid_until: float
     """The end of the lease, as in `Hold.valid_until`."""
@@ -76,95 +76,95 @@ class EtcdLock(Locker):
     ) -> None:
         """`timeout_s` is the longest wait for one member; the next one is usually tried sooner."""
         self.attempts = 0
-        self._grpc, self._rpc = libraries()
+        self._grpc, self._rpc = import_libraries()
         self._endpoints = list(endpoints)
         self._login: dict[str, Any] = {"user": user, "password": password}
         self._timeout_s = timeout_s
-        self._quick_s = timeout_s * QUICK if len(self._endpoints) > 1 else timeout_s
-        self._request_timeout_s = self._quick_s
+        self._min_timeout_s = timeout_s * FAILOVER_TIMEOUT_SHARE if len(self._endpoints) > 1 else timeout_s
+        self._request_timeout_s = self._min_timeout_s
         """The timeout of the next request."""
         self._client: EtcdClient | None = None
         self._answered_at = 0.0
         self._unanswered = 0
         """The number of requests so far with an unknown outcome."""
-        self._last: Lease | None = None
+        self._last_lease: Lease | None = None
         """The lease of the last hold."""
-        self._spare: Lease | None = None
+        self._spare_lease: Lease | None = None
         """The last lease after its release; it has no key, and no late request can give it one."""
-        self._left: int | None = None
+        self._abandoned_lease_id: int | None = None
         """A lease that must still be revoked, or its key would stay in the queue until the lease expires."""
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Acquires the lock; see `Locker.acquire` for arguments and errors. The lease is kept alive while its
         owner waits in the queue."""
-        began, ttl_s, unanswered = time.monotonic(), _ttl(lease_s), self._unanswered
+        began, ttl_s, unanswered = time.monotonic(), _to_ttl_s(lease_s), self._unanswered
         deadline = math.inf if wait_s is None else began + wait_s
         lease: Lease | None = None
         while True:
             uses_spare_lease = False
             try:
-                self._revoke_left()
+                self._revoke_abandoned_lease()
                 if lease is None:
-                    lease, self._spare = self._spare, None
+                    lease, self._spare_lease = self._spare_lease, None
                     uses_spare_lease = lease is not None
                 if lease is None or lease.ttl_s != ttl_s:
-                    lease = Lease(self._ask(lambda client: client.grant(ttl_s)), ttl_s)
-                hold = self._queue(name, lease, deadline)
+                    lease = Lease(self._call(lambda client: client.grant(ttl_s)), ttl_s)
+                hold = self._wait_in_queue(name, lease, deadline)
             except (Lost, Unsure) as error:
                 if uses_spare_lease and isinstance(error, Lost):  # the spare lease had already expired
                     lease = None
                     continue
                 now = time.monotonic()
                 if now + RETRY_S > deadline or now - max(began, self._answered_at) > TIMEOUT_S:
-                    self._leave(lease)
+                    self._abandon_lease(lease)
                     raise Unsure(str(error)) from error
                 if isinstance(error, Lost):  # the queue position expired with the lease
                     lease = None
                 time.sleep(RETRY_S)
             except BaseException:
-                self._leave(lease)
+                self._abandon_lease(lease)
                 raise
             else:
-                self._last = lease._replace(reusable=self._unanswered == unanswered)
+                self._last_lease = lease._replace(reusable=self._unanswered == unanswered)
                 return hold
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
         """Renews the lease; an etcd lease keeps the length that it was granted with."""
-        key = _key(hold.name, int(hold.secret, 16))
+        key = _queue_key(hold.name, int(hold.secret, 16))
 
         def renew_and_read_key(client: EtcdClient) -> tuple[float, int, Any]:
             began = time.monotonic()
             await_ttl = client.keep_alive(int(hold.secret, 16))
-            response = client.transact([self._get(key=key)])
+            response = client.transact([self._build_range_request(key=key)])
             return began, await_ttl(), response.responses[0].response_range.kvs
 
-        began, ttl_s, keys = self._ask(renew_and_read_key)
+        began, ttl_s, keys = self._call(renew_and_read_key)
         if ttl_s <= 0 or [stored.create_revision for stored in keys] != [hold.token]:
             raise Lost(
                 f"{hold.name} is no longer held: its {'key is gone' if ttl_s > 0 else 'lease expired'}"
             )
-        return hold._replace(valid_until=began + min(ttl_s, _ttl(lease_s)))
+        return hold._replace(valid_until=began + min(ttl_s, _to_ttl_s(lease_s)))
 
     def release(self, hold: Hold) -> None:
         """Releases the lock."""
         lease, rpc, unanswered = int(hold.secret, 16), self._rpc, self._unanswered
-        key = _key(hold.name, lease)
+        key = _queue_key(hold.name, lease)
         is_same_key = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=hold.token)
         delete = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=key))
         try:
-            was_deleted = self._ask(lambda client: client.transact([delete], [is_same_key])).succeeded
+            was_deleted = self._call(lambda client: client.transact([delete], [is_same_key])).succeeded
         except Unsure:
-            self._left = lease
+            self._abandoned_lease_id = lease
             raise
         # Before its lease expires, the key can only have been deleted by an earlier request whose reply was
         # lost.
         if not was_deleted and (self._unanswered == unanswered or time.monotonic() >= hold.valid_until):
             raise Lost(f"{hold.name} is no longer held: its lease expired")
-        if self._last is not None and self._last.id == lease:
-            if self._last.reusable:
-                self._spare = self._last
+        if self._last_lease is not None and self._last_lease.id == lease:
+            if self._last_lease.reusable:
+                self._spare_lease = self._last_lease
             else:
-                self._leave(self._last)
+                self._abandon_lease(self._last_lease)
 
     def close(self) -> None:
         """Closes the connections."""
@@ -180,54 +180,60 @@ class EtcdLock(Locker):
     ) -> None:
         self.close()
 
-    def _queue(self, name: str, lease: Lease, deadline: float) -> Hold:
+    def _wait_in_queue(self, name: str, lease: Lease, deadline: float) -> Hold:
         """Joins the lock's queue, or finds the lease's position in it, and waits until that position is
         first.
 
         Raises Busy if the deadline comes first, and Lost if the lease expires first.
         """
         self.attempts += 1
-        position = self._ask(lambda client: self._enqueue(client, name, lease))
+        position = self._call(lambda client: self._enqueue(client, name, lease))
         valid_until = position.valid_until
-        while position.first < position.revision:
-            predecessor = self._ask(lambda client: self._predecessor(client, name, position))
+        while position.first_revision < position.revision:
+            predecessor = self._call(lambda client: self._find_predecessor(client, name, position))
             if predecessor is None:
                 break
             left_s = deadline - time.monotonic()
             if left_s <= 0:
                 raise Busy(f"{name} is held by somebody else")
-            notified = self._await(predecessor, min(left_s, RECHECK_AFTER_LEASES * lease.ttl_s), lease)
+            notified = self._await_predecessor(
+                predecessor, min(left_s, RECHECK_AFTER_LEASES * lease.ttl_s), lease
+            )
             if not notified and time.monotonic() >= deadline:  # no more requests after a timeout
                 raise Busy(f"{name} is held by somebody else")
             self.attempts += 1
-            valid_until = self._ask(lambda client: _kept(client, lease))
+            valid_until = self._call(lambda client: _renew_lease(client, lease))
         return Hold(name, f"{lease.id:x}", valid_until, position.revision)
 
-    def _enqueue(self, client: EtcdClient, name: str, lease: Lease) -> Place:
+    def _enqueue(self, client: EtcdClient, name: str, lease: Lease) -> QueuePosition:
         """Appends a key to the queue unless this lease already has one, and renews the lease."""
-        rpc, key, began = self._rpc, _key(name, lease.id), time.monotonic()
+        rpc, key, began = self._rpc, _queue_key(name, lease.id), time.monotonic()
         await_ttl = client.keep_alive(lease.id)
         absent = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=0)
         put = rpc.RequestOp(request_put=rpc.PutRequest(key=key, lease=lease.id))
-        first = self._get(**_keys(name), limit=1, sort_order="ASCEND", sort_target="CREATE")
-        response = client.transact([put, first], [absent], [self._get(key=key), first])
+        first = self._build_range_request(
+            **_queue_key_range(name), limit=1, sort_order="ASCEND", sort_target="CREATE"
+        )
+        response = client.transact([put, first], [absent], [self._build_range_request(key=key), first])
         if (ttl_s := await_ttl()) <= 0:
             raise Lost(f"the lease expired while acquiring {name}")
         own, owner = response.responses
         revision = (
             response.header.revision if response.succeeded else own.response_range.kvs[0].create_revision
         )
-        return Place(key, revision, owner.response_range.kvs[0].create_revision, began + ttl_s)
+        return QueuePosition(key, revision, owner.response_range.kvs[0].create_revision, began + ttl_s)
 
-    def _predecessor(self, client: EtcdClient, name: str, place: Place) -> dict[str, Any] | None:
+    def _find_predecessor(
+        self, client: EtcdClient, name: str, position: QueuePosition
+    ) -> dict[str, Any] | None:
         """Returns the preceding key and the revision to watch it from; None if ours is first."""
-        own = self._get(key=place.key)
-        before = self._get(
-            **_keys(name),
+        own = self._build_range_request(key=position.key)
+        before = self._build_range_request(
+            **_queue_key_range(name),
             limit=1,
             sort_order="DESCEND",
             sort_target="CREATE",
-            max_create_revision=place.revision - 1,
+            max_create_revision=position.revision - 1,
         )
         response = client.transact([own, before])
         ours, earlier = (reply.response_range.kvs for reply in response.responses)
@@ -235,24 +241,24 @@ class EtcdLock(Locker):
             raise Lost(f"the lease expired while waiting for {name}")
         return {"key": earlier[0].key, "since": response.header.revision} if earlier else None
 
-    def _get(self, **what: Any) -> Any:
+    def _build_range_request(self, **what: Any) -> Any:
         return self._rpc.RequestOp(request_range=self._rpc.RangeRequest(**what))
 
-    def _leave(self, lease: Lease | None) -> None:
+    def _abandon_lease(self, lease: Lease | None) -> None:
         """Removes the key with its lease: now, before the next acquisition, or when the lease expires."""
         if lease is not None:
-            self._left = lease.id
+            self._abandoned_lease_id = lease.id
             with suppress(LockError):
-                self._revoke_left(members=1)
+                self._revoke_abandoned_lease(members=1)
 
-    def _revoke_left(self, members: int | None = None) -> None:
+    def _revoke_abandoned_lease(self, members: int | None = None) -> None:
         """Revokes the abandoned lease, if any, trying up to `members` members. Raises Unsure."""
-        if (lease := self._left) is not None:
+        if (lease := self._abandoned_lease_id) is not None:
             with suppress(Lost):
-                self._ask(lambda client: client.revoke(lease), members)
-            self._left = None
+                self._call(lambda client: client.revoke(lease), members)
+            self._abandoned_lease_id = None
 
-    def _await(self, before: dict[str, Any], wait_s: float, lease: Lease) -> bool:
+    def _await_predecessor(self, predecessor: dict[str, Any], wait_s: float, lease: Lease) -> bool:
         """Waits until the predecessor's key changes, and returns False if `wait_s` passes first.
 
         A partitioned member sends no events; the waiter notices that at its next lease renewal.
@@ -261,28 +267,28 @@ class EtcdLock(Locker):
 
         def wait(client: EtcdClient) -> bool:
             left_s = max(0.0, until - time.monotonic())
-            return client.await_change(**before, wait_s=left_s, lease=lease.id, every_s=lease.ttl_s / 3)
+            return client.await_change(**predecessor, wait_s=left_s, lease=lease.id, every_s=lease.ttl_s / 3)
 
-        notified = self._ask(wait)
+        notified = self._call(wait)
         self._request_timeout_s = request_timeout_s  # the wait says nothing about the member's speed
         return notified
 
-    def _ask(self, question: Callable[[EtcdClient], ResultT], members: int | None = None) -> ResultT:
+    def _call(self, request: Callable[[EtcdClient], ResultT], members: int | None = None) -> ResultT:
         """Tries up to `members` members, starting with the last that answered. Raises Lost if the lease does
         not exist, and Unsure if none answers."""
         for _ in range((members or len(self._endpoints)) - 1):
             with suppress(Unsure):
-                return self._ask_one(question)
-        return self._ask_one(question)
+                return self._call_first_member(request)
+        return self._call_first_member(request)
 
-    def _ask_one(self, question: Callable[[EtcdClient], ResultT]) -> ResultT:
+    def _call_first_member(self, request: Callable[[EtcdClient], ResultT]) -> ResultT:
         """Runs the request on the first endpoint, and moves that endpoint to the end if it does not reply."""
         (host, port), began = self._endpoints[0], time.monotonic()
         try:
             if self._client is None:
                 self._client = EtcdClient(host, port, self._request_timeout_s, **self._login)
             self._client.timeout_s = self._request_timeout_s
-            response = question(self._client)
+            response = request(self._client)
         except (self._grpc.RpcError, TimeoutError) as error:
             code = error.code() if isinstance(error, self._grpc.Call) else None
             if code is self._grpc.StatusCode.NOT_FOUND:
@@ -296,11 +302,11 @@ class EtcdLock(Locker):
             raise Unsure(f"etcd at {host}:{port}: {reason or code}") from error
         self._answered_at = time.monotonic()
         took_s = self._answered_at - began
-        self._request_timeout_s = min(self._timeout_s, max(self._quick_s, SLOWER * took_s))
+        self._request_timeout_s = min(self._timeout_s, max(self._min_timeout_s, MAX_SLOWDOWN * took_s))
         return response
 
 
-def _kept(client: EtcdClient, lease: Lease) -> float:
+def _renew_lease(client: EtcdClient, lease: Lease) -> float:
     """Renews the lease and returns its new `Hold.valid_until`."""
     began = time.monotonic()
     if (ttl_s := client.keep_alive(lease.id)()) <= 0:
@@ -308,16 +314,16 @@ def _kept(client: EtcdClient, lease: Lease) -> float:
     return began + ttl_s
 
 
-def _keys(name: str) -> dict[str, bytes]:
+def _queue_key_range(name: str) -> dict[str, bytes]:
     """Returns the prefix range of a lock's keys. Names may contain slashes; ranges must not overlap."""
     prefix = f"{PREFIX}{quote(name, safe='')}".encode()
     return {"key": prefix + b"/", "range_end": prefix + b"0"}
 
 
-def _key(name: str, lease: int) -> bytes:
-    return _keys(name)["key"] + b"%x" % lease
+def _queue_key(name: str, lease: int) -> bytes:
+    return _queue_key_range(name)["key"] + b"%x" % lease
 
 
-def _ttl(lease_s: float) -> int:
+def _to_ttl_s(lease_s: float) -> int:
     """Converts a lease to etcd's whole seconds."""
     return math.ceil(lease_s)

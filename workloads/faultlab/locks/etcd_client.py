@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from faultlab.locks.contract import LockError
 
-CLOSE_S: Final = 0.05
+MAX_DEADLINE_SKEW_S: Final = 0.05
 """The largest difference between the times at which a connection's two ends see a deadline pass."""
 
 
@@ -25,17 +25,17 @@ class EtcdClient:
         self, host: str, port: int, timeout_s: float, user: str | None = None, password: str | None = None
     ) -> None:
         """Connects, and logs in if there is a password. A failed login raises like any other request."""
-        grpc, self.rpc = libraries()
+        grpc, self.rpc = import_libraries()
         self.RpcError = grpc.RpcError
         self.timeout_s = timeout_s
         """The reply timeout; it may be changed between requests."""
         self._channel = grpc.insecure_channel(f"[{host}]:{port}" if ":" in host else f"{host}:{port}")
-        self._with: dict[str, Any] = {}
+        self._call_options: dict[str, Any] = {}
         if password is not None:
             request = self.rpc.AuthenticateRequest(name=user or "", password=password)
             try:
                 response = self.rpc.AuthStub(self._channel).Authenticate(request, timeout=timeout_s)
-                self._with = {"metadata": (("token", response.token),)}
+                self._call_options = {"metadata": (("token", response.token),)}
             except grpc.RpcError as error:
                 # Like etcdctl, go on without a login, so that clients can get theirs before it is required.
                 if error.details() != "etcdserver: authentication is not enabled":
@@ -43,31 +43,31 @@ class EtcdClient:
                     raise
         self._kv = self.rpc.KVStub(self._channel)
         self._leases = self.rpc.LeaseStub(self._channel)
-        self._keeping: _KeepAlives | None = None
+        self._keep_alives: _KeepAlives | None = None
 
     def transact(
         self, operations: Sequence[Any], provided: Sequence[Any] = (), otherwise: Sequence[Any] = ()
     ) -> Any:
         """Atomically runs `operations` if every comparison in `provided` is true, and `otherwise` if not."""
         request = self.rpc.TxnRequest(compare=provided, success=operations, failure=otherwise)
-        return self._kv.Txn(request, timeout=self.timeout_s, **self._with)
+        return self._kv.Txn(request, timeout=self.timeout_s, **self._call_options)
 
     def grant(self, ttl_s: int) -> int:
         """Grants a lease and returns its id."""
         request = self.rpc.LeaseGrantRequest(TTL=ttl_s)
-        return int(self._leases.LeaseGrant(request, timeout=self.timeout_s, **self._with).ID)
+        return int(self._leases.LeaseGrant(request, timeout=self.timeout_s, **self._call_options).ID)
 
     def revoke(self, lease: int) -> None:
         """Revokes a lease, which deletes its keys."""
         request = self.rpc.LeaseRevokeRequest(ID=lease)
-        self._leases.LeaseRevoke(request, timeout=self.timeout_s, **self._with)
+        self._leases.LeaseRevoke(request, timeout=self.timeout_s, **self._call_options)
 
     def keep_alive(self, lease: int) -> Callable[[], int]:
         """Sends a lease renewal without blocking other requests. The returned function waits for the new TTL
         in seconds, which is 0 if the lease has expired."""
-        if self._keeping is None:
-            self._keeping = _KeepAlives(self._leases, self._with)
-        return self._keeping.ask(self.rpc.LeaseKeepAliveRequest(ID=lease), self.timeout_s)
+        if self._keep_alives is None:
+            self._keep_alives = _KeepAlives(self._leases, self._call_options)
+        return self._keep_alives.send(self.rpc.LeaseKeepAliveRequest(ID=lease), self.timeout_s)
 
     def await_change(self, key: bytes, since: int, wait_s: float, lease: int, every_s: float) -> bool:
         """Returns whether the key changed after revision `since`, or the lease ended, within `wait_s`. Renews
@@ -90,12 +90,12 @@ class EtcdClient:
             finished.set()
             responses.cancel()
 
-        responses = self.rpc.WatchStub(self._channel).Watch(requests(), timeout=wait_s, **self._with)
+        responses = self.rpc.WatchStub(self._channel).Watch(requests(), timeout=wait_s, **self._call_options)
         try:
             next((response for response in responses if response.events or response.canceled), None)
         except self.RpcError:
             # Either side may see the deadline first, and each reports a different error.
-            if not finished.is_set() and time.monotonic() < until - CLOSE_S:
+            if not finished.is_set() and time.monotonic() < until - MAX_DEADLINE_SKEW_S:
                 raise
         finally:
             finished.set()
@@ -107,8 +107,8 @@ class EtcdClient:
         return time.monotonic() < until
 
     def close(self) -> None:
-        if self._keeping is not None:
-            self._keeping.close()
+        if self._keep_alives is not None:
+            self._keep_alives.close()
         self._channel.close()
 
 
@@ -116,20 +116,20 @@ class _KeepAlives:
     """One stream for all lease renewals, since opening one takes longer than a transaction."""
 
     def __init__(self, leases: Any, options: dict[str, Any]) -> None:
-        self._asked: queue.SimpleQueue[Any] = queue.SimpleQueue()
-        self._answered: queue.SimpleQueue[Any] = queue.SimpleQueue()
-        self._stream = leases.LeaseKeepAlive(iter(self._asked.get, None), **options)
+        self._requests: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        self._responses: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        self._stream = leases.LeaseKeepAlive(iter(self._requests.get, None), **options)
         threading.Thread(target=self._listen, name="etcd leases", daemon=True).start()
 
-    def ask(self, request: Any, timeout_s: float) -> Callable[[], int]:
+    def send(self, request: Any, timeout_s: float) -> Callable[[], int]:
         """Sends a renewal. Returns a function that waits for the reply and returns the new TTL in seconds."""
         until = time.monotonic() + timeout_s
-        self._asked.put(request)
+        self._requests.put(request)
 
         def await_ttl() -> int:
             while True:
                 try:
-                    response = self._answered.get(timeout=max(0.0, until - time.monotonic()))
+                    response = self._responses.get(timeout=max(0.0, until - time.monotonic()))
                 except queue.Empty:
                     raise TimeoutError("no answer about the lease") from None
                 if isinstance(response, Exception):
@@ -140,20 +140,20 @@ class _KeepAlives:
         return await_ttl
 
     def close(self) -> None:
-        self._asked.put(None)
+        self._requests.put(None)
         self._stream.cancel()
 
     def _listen(self) -> None:
         """Reads replies in the background, because the stream has no per-reply deadline."""
         try:
             for response in self._stream:
-                self._answered.put(response)
-            self._answered.put(TimeoutError("etcd ended the stream of its leases"))
+                self._responses.put(response)
+            self._responses.put(TimeoutError("etcd ended the stream of its leases"))
         except Exception as error:
-            self._answered.put(error)
+            self._responses.put(error)
 
 
-def libraries() -> tuple[Any, Any]:
+def import_libraries() -> tuple[Any, Any]:
     """Returns the modules of gRPC and of etcd's messages. Raises LockError if they are not installed."""
     # gRPC's own resolver merges lines of /etc/hosts that share a name. If the members share a name besides
     # their own, every member's name would resolve to the first member.

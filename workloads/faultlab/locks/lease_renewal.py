@@ -9,12 +9,12 @@ from typing import Final, Self
 
 from faultlab.locks.contract import Hold, Locker, Lost, Unsure
 
-EXTENSIONS: Final = 3
+RENEWALS_PER_LEASE: Final = 3
 """Renewals per lease period, so that two may fail."""
 RETRY_S: Final = 0.05
 
 
-class KeptHold:
+class LeaseRenewer:
     """Renews a lock's lease in a background thread, which needs exclusive use of the locker.
 
         hold = client.acquire("nightly-report", lease_s=10, wait_s=5)
@@ -53,7 +53,7 @@ class KeptHold:
         self._notifying = threading.Lock()
         self._threads = [
             threading.Thread(target=loop, name=f"lock {hold.name}", daemon=True)
-            for loop in (self._keep, self._watch)
+            for loop in (self._renew_periodically, self._watch_expiry)
         ]
 
     def __enter__(self) -> Self:
@@ -69,19 +69,19 @@ class KeptHold:
         for thread in self._threads:
             thread.join()
 
-    def _keep(self) -> None:
-        pause_s = self._lease_s / EXTENSIONS
+    def _renew_periodically(self) -> None:
+        pause_s = self._lease_s / RENEWALS_PER_LEASE
         while not self._done.wait(pause_s):
             try:
                 self.hold = self._locker.extend(self.hold, self._lease_s)
                 self._on_extended(self.hold)
-                pause_s = self._lease_s / EXTENSIONS
+                pause_s = self._lease_s / RENEWALS_PER_LEASE
             except Lost as error:
-                self._notify(str(error))
+                self._report_loss(str(error))
             except Unsure:
                 pause_s = RETRY_S
 
-    def _watch(self) -> None:
+    def _watch_expiry(self) -> None:
         """Watches for expiry in its own thread, since a renewal may be blocked at that moment."""
         name = self.hold.name
         while True:
@@ -89,12 +89,14 @@ class KeptHold:
             if self._done.wait(max(0.0, min(ends_at, self._until) - time.monotonic())):
                 return
             if time.monotonic() >= self._until:
-                self._notify(f"{name} was held for {self._at_most_s:g} s, which is the limit")
+                self._report_loss(f"{name} was held for {self._at_most_s:g} s, which is the limit")
             elif time.monotonic() >= self.hold.valid_until - self._notice_s:
-                self._notify(f"{name} could not be renewed before its lease of {self._lease_s:g} s expired")
+                self._report_loss(
+                    f"{name} could not be renewed before its lease of {self._lease_s:g} s expired"
+                )
 
-    def _notify(self, why: str) -> None:
+    def _report_loss(self, reason: str) -> None:
         with self._notifying:
             if not self._done.is_set():
                 self._done.set()
-                self._on_lost(why)
+                self._on_lost(reason)

@@ -38,7 +38,7 @@ class _LibraryLock(Locker):
     def __exit__(self, *_error: object) -> None:
         self.close()
 
-    def _timed(self, attempt: Callable[..., Any]) -> Callable[..., Any]:
+    def _track_attempts(self, attempt: Callable[..., Any]) -> Callable[..., Any]:
         """Wraps a library's function, so that each call counts as an attempt and its start time is noted."""
 
         def timed(*args: Any) -> Any:
@@ -48,20 +48,20 @@ class _LibraryLock(Locker):
 
         return timed
 
-    def _hold(self, name: str, secret: str, lock: Any, lease_s: float) -> Hold:
+    def _register_hold(self, name: str, secret: str, lock: Any, lease_s: float) -> Hold:
         self._locks[secret] = lock
         return Hold(name, secret, self._attempted_at + lease_s)
 
     @contextmanager
-    def _request(self) -> Iterator[None]:
+    def _translate_errors(self) -> Iterator[None]:
         try:
             yield
         except self._errors as error:
             raise Unsure(f"no answer: {error or type(error).__name__}") from error
 
-    def _use(self, hold: Hold, lock: Any, action: Callable[[Any], bool]) -> None:
+    def _run_if_held(self, hold: Hold, lock: Any, action: Callable[[Any], bool]) -> None:
         """Calls `action` on the library's lock, and raises Lost unless it finds the lock still held."""
-        with self._request():
+        with self._translate_errors():
             if lock is None or not action(lock):
                 raise Lost(f"{hold.name} is no longer held: its lease expired")
 
@@ -81,23 +81,27 @@ class RedisPyLock(_LibraryLock):
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Acquires the lock; see `Locker.acquire`."""
         lock = self._client.lock(name, timeout=lease_s, thread_local=False)  # another thread renews it
-        lock.do_acquire = self._timed(lock.do_acquire)
-        with self._request():
+        lock.do_acquire = self._track_attempts(lock.do_acquire)
+        with self._translate_errors():
             if not lock.acquire(blocking_timeout=wait_s):
                 raise Busy(f"{name} is held by somebody else")
-        return self._hold(name, lock.local.token.decode(), lock, lease_s)
+        return self._register_hold(name, lock.local.token.decode(), lock, lease_s)
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
         """Renews the lease."""
         began = time.monotonic()
-        self._use(hold, self._locks.get(hold.secret), lambda lock: self._owned(lock.extend, lease_s, True))
+        self._run_if_held(
+            hold, self._locks.get(hold.secret), lambda lock: self._try_as_owner(lock.extend, lease_s, True)
+        )
         return hold._replace(valid_until=began + lease_s)
 
     def release(self, hold: Hold) -> None:
         """Releases the lock."""
-        self._use(hold, self._locks.pop(hold.secret, None), lambda lock: self._owned(lock.release))
+        self._run_if_held(
+            hold, self._locks.pop(hold.secret, None), lambda lock: self._try_as_owner(lock.release)
+        )
 
-    def _owned(self, method: Callable[..., object], *args: object) -> bool:
+    def _try_as_owner(self, method: Callable[..., object], *args: object) -> bool:
         """Calls a method of redis-py's lock, and returns False if this client no longer owns the lock."""
         try:
             method(*args)
@@ -115,7 +119,7 @@ class Etcd3Lock(_LibraryLock):
         etcd3, grpc = _import_etcd3(), importlib.import_module("grpc")
         host = f"[{address[0]}]" if ":" in address[0] else address[0]
         super().__init__(None, (etcd3.Etcd3Exception, grpc.RpcError))
-        with self._request():
+        with self._translate_errors():
             self._client = etcd3.client(
                 host,
                 address[1],
@@ -124,25 +128,25 @@ class Etcd3Lock(_LibraryLock):
                 password=password,
                 grpc_options=[("grpc.enable_http_proxy", 0)],
             )
-        self._client.lease = self._timed(self._client.lease)
+        self._client.lease = self._track_attempts(self._client.lease)
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Acquires the lock; see `Locker.acquire`."""
         lock = self._client.lock(name, ttl=math.ceil(lease_s))
-        with self._request():
+        with self._translate_errors():
             if not lock.acquire(timeout=wait_s):
                 raise Busy(f"{name} is held by somebody else")
-        return self._hold(name, lock.uuid.hex(), lock, lease_s)
+        return self._register_hold(name, lock.uuid.hex(), lock, lease_s)
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
         """Renews the lease. `refresh` raises nothing for an expired one: only its reply's TTL shows it."""
         began, lock = time.monotonic(), self._locks.get(hold.secret)
-        self._use(hold, lock, lambda lock: any(reply.TTL > 0 for reply in lock.refresh()))
+        self._run_if_held(hold, lock, lambda lock: any(reply.TTL > 0 for reply in lock.refresh()))
         return hold._replace(valid_until=began + min(lease_s, self._locks[hold.secret].ttl))
 
     def release(self, hold: Hold) -> None:
         """Releases the lock."""
-        self._use(hold, self._locks.pop(hold.secret, None), lambda lock: bool(lock.release()))
+        self._run_if_held(hold, self._locks.pop(hold.secret, None), lambda lock: bool(lock.release()))
 
 
 def _import_etcd3() -> Any:

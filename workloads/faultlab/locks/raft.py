@@ -28,11 +28,11 @@ from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, Locker, LockError, Lo
 
 RETRY_S: Final = 0.05
 """The pause after an unanswered request, and between two polls."""
-LONGEST_BLOCK_S: Final = 1.0
+MAX_BLOCK_S: Final = 1.0
 """A member that is cut off never wakes anybody. The renewal after this time detects that."""
-RENEWALS: Final = 3
+RENEWALS_PER_LEASE: Final = 3
 """A waiter renews its entry at least this often in each lease."""
-USED_AT_MOST: Final = 0.2
+MAX_USED_LEASE_SHARE: Final = 0.2
 """A woken waiter that has used up more than this share of its lease renews it first."""
 _SECRET: Final = re.compile(r"[0-9a-f]{16}")
 
@@ -79,7 +79,7 @@ class RaftLock(Locker):
         Busy."""
         answered_at = time.monotonic()
         deadline = math.inf if wait_s is None else answered_at + wait_s
-        entry = _Place(name, lease_s)
+        entry = _QueueEntry(name, lease_s)
         held, failures = False, 0
         try:
             while True:
@@ -104,7 +104,7 @@ class RaftLock(Locker):
                     raise Busy(f"{name} is held by somebody else")
                 if now >= deadline + TIMEOUT_S:
                     raise failure or Unsure(f"the store answers too slowly to tell whether {name} is free")
-                if failure or (entry.polls and not entry.gone):
+                if failure or (entry.polls and not entry.expired):
                     time.sleep(max(0.0, min(RETRY_S, deadline - now)))
         except _NotAQueue as error:
             raise LockError(
@@ -118,9 +118,9 @@ class RaftLock(Locker):
     def extend(self, hold: Hold, lease_s: float) -> Hold:
         """Renews the lease; see `Locker.extend` for errors."""
         began = time.monotonic()
-        (exists,) = self._ask(("PEXPIRE", _key(hold.name, hold.secret), _ms(lease_s)))
+        (exists,) = self._send(("PEXPIRE", _entry_key(hold.name, hold.secret), _to_ms(lease_s)))
         if not exists:
-            raise Lost(_OVER.format(hold.name))
+            raise Lost(_EXPIRED_MESSAGE.format(hold.name))
         return hold._replace(valid_until=began + lease_s)
 
     def release(self, hold: Hold) -> None:
@@ -135,7 +135,7 @@ class RaftLock(Locker):
                 # An earlier attempt, whose reply was lost, may have removed the entry.
                 if removed or (attempt and time.monotonic() < hold.valid_until):
                     return
-                raise Lost(_OVER.format(hold.name))
+                raise Lost(_EXPIRED_MESSAGE.format(hold.name))
 
     def close(self) -> None:
         """Closes the connections."""
@@ -150,75 +150,80 @@ class RaftLock(Locker):
     ) -> None:
         self.close()
 
-    def _advance(self, place: "_Place", deadline: float) -> int | None:
+    def _advance(self, entry: "_QueueEntry", deadline: float) -> int | None:
         """Joins the queue or waits in it for a while; returns the token once the lock is ours."""
-        place.blocked = False
+        entry.blocked = False
         left_s = deadline - time.monotonic()
-        if place.ahead and not place.gone and not place.polls and left_s > 0:
+        if entry.ahead and not entry.expired and not entry.polls and left_s > 0:
             try:
-                return self._block(place, left_s)
+                return self._block(entry, left_s)
             except _CannotBlock:
-                place.polls = True
-        return self._claim(place, place.ahead)
+                entry.polls = True
+        return self._claim(entry, entry.ahead)
 
-    def _block(self, place: "_Place", left_s: float) -> int | None:
+    def _block(self, entry: "_QueueEntry", left_s: float) -> int | None:
         """Blocks in LOCKWAIT, at most until the entry is due for renewal.
 
         Returns the token if the lock is ours.
         """
-        renew_in_s = place.renewed_at + place.lease_s / RENEWALS - time.monotonic()
-        blocks_s = max(0.001, min(left_s, renew_in_s, LONGEST_BLOCK_S))
-        (woken,) = self._ask(("LOCKWAIT", place.name, place.secret, _ms(blocks_s)), blocks_s=blocks_s)
+        renew_in_s = entry.renewed_at + entry.lease_s / RENEWALS_PER_LEASE - time.monotonic()
+        blocks_s = max(0.001, min(left_s, renew_in_s, MAX_BLOCK_S))
+        (woken,) = self._send(("LOCKWAIT", entry.name, entry.secret, _to_ms(blocks_s)), blocks_s=blocks_s)
         now = time.monotonic()
         if woken:
-            index, *place.gone = woken
-            if not place.gone and now - place.renewed_at <= place.lease_s * USED_AT_MOST:
+            index, *entry.expired = woken
+            if not entry.expired and now - entry.renewed_at <= entry.lease_s * MAX_USED_LEASE_SHARE:
                 return int(index)
-            return self._claim(place, [])
-        (renewed,) = self._ask(("PEXPIRE", _key(place.name, place.secret), _ms(place.lease_s)))
+            return self._claim(entry, [])
+        (renewed,) = self._send(("PEXPIRE", _entry_key(entry.name, entry.secret), _to_ms(entry.lease_s)))
         if not renewed:
-            return self._claim(place, [])
-        place.renewed_at = now
+            return self._claim(entry, [])
+        entry.renewed_at = now
         return None
 
-    def _claim(self, place: "_Place", asked: Sequence[str]) -> int | None:
+    def _claim(self, entry: "_QueueEntry", secrets_to_check: Sequence[str]) -> int | None:
         """Joins the queue or renews the entry, and returns the fencing token if the entry is first.
 
         In the same request, it removes entries that are known to have expired, and checks whether the entries
         in `secrets_to_check` are still alive.
         """
-        name, lease_ms, began = place.name, _ms(place.lease_s), time.monotonic()
-        change: list[_Command] = [("SREM", name, *place.gone)] if place.gone else []
-        if not place.secret:
-            place.secret = secrets.token_hex(8)
-            change += ("SET", _key(name, place.secret), "", "PX", lease_ms), ("SADD", name, place.secret)
-        keys = [_key(name, secret) for secret in (place.secret, *asked)]
+        name, lease_ms, began = entry.name, _to_ms(entry.lease_s), time.monotonic()
+        change: list[_Command] = [("SREM", name, *entry.expired)] if entry.expired else []
+        if not entry.secret:
+            entry.secret = secrets.token_hex(8)
+            change += (
+                ("SET", _entry_key(name, entry.secret), "", "PX", lease_ms),
+                ("SADD", name, entry.secret),
+            )
+        keys = [_entry_key(name, secret) for secret in (entry.secret, *secrets_to_check)]
         # Pipelined commands are executed in order.
-        *_, (*_, values, queue), token, exists = self._ask(
+        *_, (*_, values, queue), token, exists = self._send(
             *(("MULTI",), *change, ("MGET", *keys), ("SMEMBERS", name), ("EXEC",)),
             ("SESSION", "OPEN", "TTL", 1),
             ("PEXPIRE", keys[0], lease_ms),
         )
         if not all(map(_SECRET.fullmatch, queue)):
             raise _NotAQueue  # its members must not be cleared away as expired entries
-        if not exists or place.secret not in queue:
-            place.secret, place.ahead, place.gone = "", [], []  # expired: rejoin at the end of the queue
+        if not exists or entry.secret not in queue:
+            entry.secret, entry.ahead, entry.expired = "", [], []  # expired: rejoin at the end of the queue
             return None
-        place.ahead = queue[: queue.index(place.secret)]
-        place.gone = [secret for secret, value in zip(asked, values[1:], strict=True) if value is None]
-        place.gone = [secret for secret in place.gone if secret in place.ahead]
-        place.blocked = any(value is not None for value in values[1:])
-        place.renewed_at = began
-        return None if place.ahead else int(token)
+        entry.ahead = queue[: queue.index(entry.secret)]
+        entry.expired = [
+            secret for secret, value in zip(secrets_to_check, values[1:], strict=True) if value is None
+        ]
+        entry.expired = [secret for secret in entry.expired if secret in entry.ahead]
+        entry.blocked = any(value is not None for value in values[1:])
+        entry.renewed_at = began
+        return None if entry.ahead else int(token)
 
     def _leave(self, name: str, secret: str) -> bool:
         """Leaves the queue; returns whether the entry still existed."""
-        *_, (existed, _) = self._ask(
-            ("MULTI",), ("DEL", _key(name, secret)), ("SREM", name, secret), ("EXEC",)
+        *_, (existed, _) = self._send(
+            ("MULTI",), ("DEL", _entry_key(name, secret)), ("SREM", name, secret), ("EXEC",)
         )
         return bool(existed)
 
-    def _ask(self, *commands: _Command, blocks_s: float = 0.0) -> list[Any]:
+    def _send(self, *commands: _Command, blocks_s: float = 0.0) -> list[Any]:
         """Pipelines the commands and returns their replies. Raises Unsure on a missing reply or a refusal;
         the next request then goes to the next member."""
         pool = self._members[0].connection_pool
@@ -228,7 +233,7 @@ class RaftLock(Locker):
             connection.send_packed_command(connection.pack_commands(commands))
             if blocks_s:
                 connection.can_read(blocks_s)  # the socket's timeout counts from the end of this wait
-            replies = [_answer(connection) for _ in commands]
+            replies = [_read_reply(connection) for _ in commands]
             for reply in replies:
                 results = reply if isinstance(reply, list) else [reply]  # EXEC replies with a list
                 for result in results:
@@ -258,7 +263,7 @@ class _CannotBlock(LockError):
     """The member refuses LOCKWAIT: it runs an older version, or has too many waiters."""
 
 
-class _Place:
+class _QueueEntry:
     """One client's entry in a lock's queue, and what the client knows about the entries ahead of it."""
 
     def __init__(self, name: str, lease_s: float) -> None:
@@ -268,7 +273,7 @@ class _Place:
         """Empty while the client is not in the queue."""
         self.ahead: list[str] = []
         """The earlier entries, when the queue was last read."""
-        self.gone: list[str] = []
+        self.expired: list[str] = []
         """Expired entries that are still in the queue."""
         self.blocked = False
         """Whether the last request found a live entry ahead."""
@@ -277,10 +282,10 @@ class _Place:
         self.renewed_at = 0.0
 
 
-_OVER: Final = "{} is no longer held: its lease expired"
+_EXPIRED_MESSAGE: Final = "{} is no longer held: its lease expired"
 
 
-def _answer(connection: Any) -> Any:
+def _read_reply(connection: Any) -> Any:
     """Reads one reply. An error is returned, not raised, so that later replies can be read."""
     try:
         return connection.read_response()
@@ -288,10 +293,10 @@ def _answer(connection: Any) -> Any:
         return error
 
 
-def _key(name: str, secret: str) -> str:
+def _entry_key(name: str, secret: str) -> str:
     """Returns the key that backs a position in the queue."""
     return f"{name}:{secret}"
 
 
-def _ms(time_s: float) -> int:
+def _to_ms(time_s: float) -> int:
     return round(time_s * 1000)

@@ -31,7 +31,7 @@ from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, Locker, Lost
 from faultlab.locks.redlock_diagnostics import Diagnostics
 from faultlab.locks.redlock_variants import Variants
 from faultlab.locks.retry_delay import delay_range_s
-from faultlab.locks.servers import NoAnswer, Refused, Servers, agrees
+from faultlab.locks.servers import NoAnswer, Refused, Servers, is_success
 
 # These scripts compare and act atomically, so they never touch a later holder's lock.
 _IF_OWNER: Final = "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call({}) else return 0 end"
@@ -106,7 +106,7 @@ class Redlock(Locker):
                 replies = self._set_everywhere(name, secret, lease_s)
 
                 # 3. The lock is acquired if a majority has set the key in time.
-                grants = [reply for reply in replies if agrees(reply)]
+                grants = [reply for reply in replies if is_success(reply)]
                 valid_until = began + _validity_s(lease_s)
                 if len(grants) >= self._quorum and time.monotonic() < valid_until:
                     # 4. The validity counts from step 1, so the time that has passed is already deducted.
@@ -151,11 +151,11 @@ class Redlock(Locker):
         """Sets the lock's key on every server that does not have it, and returns each server's reply."""
         command = self._variants.build_set_command(name, secret, _to_ms(lease_s))
         quorum = 0 if self._variants.needs_all_replies else self._quorum
-        return self._variants.filter_replies(self._servers.ask(*command, quorum=quorum), lease_s)
+        return self._variants.filter_replies(self._servers.send(*command, quorum=quorum), lease_s)
 
     def _release_everywhere(self, name: str, secret: str) -> None:
         """Deletes the key of a failed attempt from every server that has it, and ignores the replies."""
-        self._servers.ask("EVAL", RELEASE, 1, name, secret, quorum=self._quorum)
+        self._servers.send("EVAL", RELEASE, 1, name, secret, quorum=self._quorum)
 
     def _pause_or_give_up(self, name: str, replies: Sequence[Any], began: float, wait: _Wait) -> None:
         """Sleeps until the next attempt is due. `replies` and `began` describe the attempt that failed.
@@ -189,10 +189,10 @@ class Redlock(Locker):
 
         Raises Lost if it cannot have succeeded on a majority, and Unsure if too few replied to tell.
         """
-        replies = self._servers.ask(
+        replies = self._servers.send(
             "EVAL", script, 1, hold.name, hold.secret, *arguments, quorum=self._quorum
         )
-        successes = sum(map(agrees, replies))
+        successes = sum(map(is_success, replies))
         if successes >= self._quorum:
             return
         if successes + _count_unknown(replies) >= self._quorum:

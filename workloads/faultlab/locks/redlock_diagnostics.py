@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from faultlab.locks.contract import LockError, Unsure
-from faultlab.locks.servers import NOT_AWAITED, NoAnswer, Refused, Servers, agrees
+from faultlab.locks.servers import NOT_AWAITED, NoAnswer, Refused, Servers, is_success
 
 IS_LOCK: Final = (
     "local ttl=redis.call('pttl',KEYS[1]) "
@@ -29,7 +29,7 @@ class Diagnostics:
     def check_lock_is_attainable(self, name: str, replies: Sequence[Any]) -> None:
         """Raises LockError if waiting for the lock cannot succeed. `replies` are from a failed attempt."""
         self._check_key_holds_no_data(name)
-        if any(map(agrees, replies)):  # a client that competes with itself wins at one of the addresses
+        if any(map(is_success, replies)):  # a client that competes with itself wins at one of the addresses
             self._check_servers_are_distinct()
 
     def build_unsure_error(self, replies: Sequence[Any]) -> Unsure:
@@ -49,9 +49,9 @@ class Diagnostics:
 
     def _check_key_holds_no_data(self, name: str) -> None:
         """Raises LockError if data under the lock's name is what prevents a majority."""
-        replies = self._servers.ask("EVAL", IS_LOCK, 1, name, quorum=self._quorum)
+        replies = self._servers.send("EVAL", IS_LOCK, 1, name, quorum=self._quorum)
         with_data = [server for server, reply in zip(self._servers.names, replies, strict=True) if reply == 0]
-        if with_data and sum(map(agrees, replies)) < self._quorum:
+        if with_data and sum(map(is_success, replies)) < self._quorum:
             raise LockError(
                 f"the key {name!r} on {', '.join(with_data)} holds data, not a lock (it never expires, or is "
                 "not a string): choose another name for the lock"
@@ -62,7 +62,7 @@ class Diagnostics:
         if self._checked_distinct:
             return
         server_by_run_id: dict[bytes, str] = {}
-        for server, info in zip(self._servers.names, self._servers.ask("INFO", "server"), strict=True):
+        for server, info in zip(self._servers.names, self._servers.send("INFO", "server"), strict=True):
             if isinstance(info, bytes) and (match := re.search(rb"run_id:(\w+)", info)):
                 run_id = match[1]
                 if run_id in server_by_run_id:

@@ -11,14 +11,14 @@ lock is merely held. That is unfair: the client that has waited longest would tr
 
 from typing import Final
 
-SHORTEST_S: Final = 0.01
-USUAL_LIMIT_S: Final = 0.1
+MIN_DELAY_S: Final = 0.01
+BASE_LIMIT_S: Final = 0.1
 """The longest delay while attempts are quick."""
-HIGHEST_LIMIT_S: Final = 1.0
+MAX_DELAY_S: Final = 1.0
 """The longest delay of all. A longer one is unfair to the clients whose attempt happened to be slow."""
 ATTEMPTS_PER_LIMIT: Final = 100
 """The limit grows to the time of this many attempts. Of 200 clients, about four are then trying at once."""
-SHARE_OF_WAIT: Final = 0.1
+MAX_SHARE_OF_WAIT: Final = 0.1
 """The limit grows to at most this share of the caller's wait. A busy machine makes attempts slow too, and a
 caller in a hurry must not miss its chance for that."""
 
@@ -29,5 +29,5 @@ def delay_range_s(attempt_s: float, wait_s: float, left_s: float) -> tuple[float
     The caller waits `wait_s` in total, of which `left_s` remain. The maximum exceeds `left_s` only if that is
     less than `BASE_LIMIT_S`, so a long delay never ends the wait early.
     """
-    limit_s = min(ATTEMPTS_PER_LIMIT * attempt_s, HIGHEST_LIMIT_S, SHARE_OF_WAIT * wait_s, left_s)
-    return SHORTEST_S, max(limit_s, USUAL_LIMIT_S)
+    limit_s = min(ATTEMPTS_PER_LIMIT * attempt_s, MAX_DELAY_S, MAX_SHARE_OF_WAIT * wait_s, left_s)
+    return MIN_DELAY_S, max(limit_s, BASE_LIMIT_S)

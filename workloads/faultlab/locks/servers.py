@@ -16,11 +16,11 @@ from typing import Any, Final, Self
 
 import hiredis
 
-from faultlab.contract.addresses import host_port
+from faultlab.contract.addresses import format_host_port
 
-_NOTHING: Final = object()
-_RECEIVED: Final = 4096
-_BEHIND: Final = 8
+_INCOMPLETE_REPLY: Final = object()
+_RECEIVE_BYTES: Final = 4096
+_MAX_UNREAD_REPLIES: Final = 8
 """Abandoned replies are read in batches of this size."""
 IDLE_S: Final = 0.01
 """A connection used this recently is assumed to be open; if it is not, one attempt fails."""
@@ -49,25 +49,27 @@ class Servers:
         """`timeout_s` covers one command to all servers. `greeting` is sent first on each new connection, and
         `greetings` holds the replies. `databases` has one number per address."""
         self._timeout_s = timeout_s
-        self._asked_at = 0.0
+        self._last_sent_at = 0.0
         login = () if password is None else ("AUTH", *([user] if user else []), password)
         self._poll = select.poll()
-        self.names = [host_port(*address) for address in addresses]
-        self._lines: list[_Line] = []
+        self.names = [format_host_port(*address) for address in addresses]
+        self._connections: list[_ServerConnection] = []
         for address, database in zip(addresses, databases or [0] * len(addresses), strict=True):
             select_database = ("SELECT", str(database)) if database else ()
             setup = [command for command in (login, select_database) if command]
-            self._lines.append(_Line(address, timeout_s, setup, tuple(greeting), self._poll))
+            self._connections.append(
+                _ServerConnection(address, timeout_s, setup, tuple(greeting), self._poll)
+            )
 
     def __len__(self) -> int:
-        return len(self._lines)
+        return len(self._connections)
 
     @property
     def greetings(self) -> list[Any]:
         """Returns each server's reply to the greeting; None before it is connected."""
-        return [connection.greeted for connection in self._lines]
+        return [connection.greeting_reply for connection in self._connections]
 
-    def ask(self, *command: str | int, quorum: int = 0) -> list[Any]:
+    def send(self, *command: str | int, quorum: int = 0) -> list[Any]:
         """Sends a command to all servers, and returns their replies in the servers' order.
 
         An error reply is returned as `Refused`, and a reply that did not come in time as `NoAnswer`.
@@ -77,25 +79,25 @@ class Servers:
         """
         packed = hiredis.pack_command(command)
         now = time.monotonic()
-        if now - self._asked_at > IDLE_S:
-            for connection in self._with_news(0.0):  # late replies and closed connections
-                connection.go_on()
-        self._asked_at = now
+        if now - self._last_sent_at > IDLE_S:
+            for connection in self._wait_for_ready(0.0):  # late replies and closed connections
+                connection.handle_ready()
+        self._last_sent_at = now
         pending = successes = replied = 0
-        for connection in self._lines:
-            connection.ask(packed, now)
-            pending += connection.due > 0
+        for connection in self._connections:
+            connection.send_command(packed, now)
+            pending += connection.pending_replies > 0
         # The first servers have probably replied by now. A single server gets a blocking read.
-        ready = [connection for connection in self._lines if connection.connected]
-        flags = 0 if len(ready) == len(self._lines) == 1 else socket.MSG_DONTWAIT
+        ready = [connection for connection in self._connections if connection.connected]
+        flags = 0 if len(ready) == len(self._connections) == 1 else socket.MSG_DONTWAIT
         while True:
             for connection in ready:
-                was_due = connection.due
-                connection.go_on(flags)
-                if was_due and not connection.due:
+                was_due = connection.pending_replies
+                connection.handle_ready(flags)
+                if was_due and not connection.pending_replies:
                     pending -= 1
-                    successes += agrees(connection.answer)
-                    replied += not isinstance(connection.answer, Exception)
+                    successes += is_success(connection.reply)
+                    replied += not isinstance(connection.reply, Exception)
                     if quorum and successes == quorum:
                         break
             # With a quorum, stop when it has succeeded, or when the pending replies cannot make it succeed.
@@ -103,13 +105,16 @@ class Servers:
                 break
             left_s = now + self._timeout_s - time.monotonic()
             if left_s <= 0:
-                self._give_up()
+                self._time_out_pending()
                 break
-            ready = self._with_news(left_s)
-        return [NOT_AWAITED if connection.due else connection.answer for connection in self._lines]
+            ready = self._wait_for_ready(left_s)
+        return [
+            NOT_AWAITED if connection.pending_replies else connection.reply
+            for connection in self._connections
+        ]
 
     def close(self) -> None:
-        for connection in self._lines:
+        for connection in self._connections:
             connection.close()
 
     def __enter__(self) -> Self:
@@ -120,26 +125,26 @@ class Servers:
     ) -> None:
         self.close()
 
-    def _with_news(self, wait_s: float) -> list["_Line"]:
+    def _wait_for_ready(self, wait_s: float) -> list["_ServerConnection"]:
         """Waits until a connection is ready, and returns all that are."""
         ready = dict(self._poll.poll(wait_s * 1000))
-        return [connection for connection in self._lines if connection.number in ready]
+        return [connection for connection in self._connections if connection.fd in ready]
 
-    def _give_up(self) -> None:
-        for connection in self._lines:
-            if connection.due:
-                connection.lose(f"no answer within {self._timeout_s:g} s")
+    def _time_out_pending(self) -> None:
+        for connection in self._connections:
+            if connection.pending_replies:
+                connection.fail(f"no answer within {self._timeout_s:g} s")
 
 
-def agrees(answer: Any) -> bool:
+def is_success(reply: Any) -> bool:
     """Returns whether a reply says that the command succeeded: OK, or a number above 0."""
-    return answer == b"OK" or (isinstance(answer, int) and answer > 0)
+    return reply == b"OK" or (isinstance(reply, int) and reply > 0)
 
 
 NOT_AWAITED: Final = NoAnswer("was not waited for")
 
 
-class _Line:
+class _ServerConnection:
     """The connection to one server."""
 
     def __init__(
@@ -150,41 +155,41 @@ class _Line:
         greeting: tuple[str, ...],
         poll: "select.poll",
     ) -> None:
-        self.number = -1
+        self.fd = -1
         """The descriptor of the socket; -1 while there is none."""
-        self.due = 0
+        self.pending_replies = 0
         """The number of outstanding replies; the last belongs to the current command."""
-        self.answer: Any = None
-        self.greeted: Any = None
+        self.reply: Any = None
+        self.greeting_reply: Any = None
         self._address = address
         self._timeout_s = timeout_s
         self._socket_timeout = struct.pack("ll", int(timeout_s), int(timeout_s % 1 * 1e6) or 1)
-        self._opening = [hiredis.pack_command(command) for command in (*setup, greeting) if command]
+        self._opening_commands = [hiredis.pack_command(command) for command in (*setup, greeting) if command]
         self._setup_commands, self._has_greeting = len(setup), bool(greeting)
         self._poll = poll
         self._socket: socket.socket | None = None
-        self._others: list[Any] = []
+        self._untried_addresses: list[Any] = []
         self._unsent: list[bytes] | None = None
         """The data to send once the connection is established."""
-        self._opened = 0
-        self._since = 0.0
+        self._replies_received = 0
+        self._waiting_since = 0.0
 
-    def ask(self, packed: bytes, now: float) -> None:
+    def send_command(self, packed: bytes, now: float) -> None:
         """Sends the command now, or once connected."""
-        self.answer = None
-        if not self.due:
-            self._since = now
-        elif self.due >= _BEHIND or now - self._since > self._timeout_s:
+        self.reply = None
+        if not self.pending_replies:
+            self._waiting_since = now
+        elif self.pending_replies >= _MAX_UNREAD_REPLIES or now - self._waiting_since > self._timeout_s:
             if self.connected:
-                self.go_on()  # it may have answered long ago
-            if self.due and now - self._since > self._timeout_s:
+                self.handle_ready()  # it may have answered long ago
+            if self.pending_replies and now - self._waiting_since > self._timeout_s:
                 self.close()
         if self._socket is None:
-            self._since = now
+            self._waiting_since = now
             self._open()
             if self._socket is None:
                 return
-        self.due += 1
+        self.pending_replies += 1
         if self._unsent is not None:
             self._unsent.append(packed)
         else:
@@ -194,7 +199,7 @@ class _Line:
     def connected(self) -> bool:
         return self._socket is not None and self._unsent is None
 
-    def go_on(self, flags: int = socket.MSG_DONTWAIT) -> None:
+    def handle_ready(self, flags: int = socket.MSG_DONTWAIT) -> None:
         """Handles a socket that has connected, become readable or closed. Blocks if `flags` is 0."""
         assert self._socket is not None
         if self._unsent is not None:
@@ -203,94 +208,94 @@ class _Line:
                 self._connect_next(os.strerror(problem))
             else:
                 unsent, self._unsent = b"".join(self._unsent), None
-                self._poll.modify(self.number, select.POLLIN)
+                self._poll.modify(self.fd, select.POLLIN)
                 self._socket.setblocking(True)
                 self._send(unsent)
             return
         try:
-            received = self._socket.recv(_RECEIVED, flags)
+            received = self._socket.recv(_RECEIVE_BYTES, flags)
         except BlockingIOError:
             return
         except OSError as error:
-            self.lose(error.strerror or str(error))
+            self.fail(error.strerror or str(error))
             return
         if not received:
-            self.lose("it closed the connection")
+            self.fail("it closed the connection")
             return
-        self._since = time.monotonic()
+        self._waiting_since = time.monotonic()
         self._reader.feed(received)
         try:
-            while self.connected and (reply := self._reader.gets()) is not _NOTHING:
-                self._take(reply)
+            while self.connected and (reply := self._reader.gets()) is not _INCOMPLETE_REPLY:
+                self._handle_reply(reply)
         except hiredis.ProtocolError as error:
-            self.lose(str(error))
+            self.fail(str(error))
 
-    def lose(self, why: str) -> None:
+    def fail(self, reason: str) -> None:
         """Drops the connection, since its late replies could be mistaken for newer ones."""
-        if self.due:
-            self.answer = NoAnswer(f"{host_port(*self._address)}: {why}")
+        if self.pending_replies:
+            self.reply = NoAnswer(f"{format_host_port(*self._address)}: {reason}")
         self.close()
 
     def close(self) -> None:
-        self.due, self._unsent = 0, None
+        self.pending_replies, self._unsent = 0, None
         if self._socket is not None:
-            self._poll.unregister(self.number)
+            self._poll.unregister(self.fd)
             self._socket.close()
-            self._socket, self.number = None, -1
+            self._socket, self.fd = None, -1
 
-    def _take(self, answer: Any) -> None:
-        self.due -= 1
-        reply_index, self._opened = self._opened, self._opened + 1
-        if reply_index < len(self._opening):
-            if reply_index < self._setup_commands and isinstance(answer, Refused):
+    def _handle_reply(self, reply: Any) -> None:
+        self.pending_replies -= 1
+        reply_index, self._replies_received = self._replies_received, self._replies_received + 1
+        if reply_index < len(self._opening_commands):
+            if reply_index < self._setup_commands and isinstance(reply, Refused):
                 self.close()
-                self.answer = answer
-            elif self._has_greeting and reply_index == len(self._opening) - 1:
-                self.greeted = answer
-        elif not self.due:
-            self.answer = answer
+                self.reply = reply
+            elif self._has_greeting and reply_index == len(self._opening_commands) - 1:
+                self.greeting_reply = reply
+        elif not self.pending_replies:
+            self.reply = reply
 
     def _open(self) -> None:
         try:
-            self._others = socket.getaddrinfo(*self._address, type=socket.SOCK_STREAM)
+            self._untried_addresses = socket.getaddrinfo(*self._address, type=socket.SOCK_STREAM)
         except OSError as error:
-            self.answer = NoAnswer(f"{self._address[0]}: {error.strerror}")
+            self.reply = NoAnswer(f"{self._address[0]}: {error.strerror}")
             return
-        self.greeted = None
-        self._opened, self.due = 0, len(self._opening)
-        self._unsent = list(self._opening)
+        self.greeting_reply = None
+        self._replies_received, self.pending_replies = 0, len(self._opening_commands)
+        self._unsent = list(self._opening_commands)
         self._connect_next("it has no address")
 
-    def _connect_next(self, why: str) -> None:
+    def _connect_next(self, reason: str) -> None:
         """Connects to the next address that the server's name resolves to.
 
         If none is left, fails with `reason`.
         """
         if self._socket is not None:
-            self._poll.unregister(self.number)
+            self._poll.unregister(self.fd)
             self._socket.close()
             self._socket = None
-        while self._others:
-            family, kind, protocol, _, address = self._others.pop(0)
+        while self._untried_addresses:
+            family, kind, protocol, _, address = self._untried_addresses.pop(0)
             self._socket = socket.socket(family, kind, protocol)
             self._socket.setblocking(False)
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, self._socket_timeout)
-            self._reader = hiredis.Reader(replyError=Refused, notEnoughData=_NOTHING)
+            self._reader = hiredis.Reader(replyError=Refused, notEnoughData=_INCOMPLETE_REPLY)
             problem = self._socket.connect_ex(address)
             if problem in (0, errno.EINPROGRESS):
-                self.number = self._socket.fileno()
-                self._poll.register(self.number, select.POLLOUT)
+                self.fd = self._socket.fileno()
+                self._poll.register(self.fd, select.POLLOUT)
                 return
             self._socket.close()
-            self._socket, why = None, os.strerror(problem)
-        self.due = max(self.due, 1)
-        self.lose(why)
+            self._socket, reason = None, os.strerror(problem)
+        self.pending_replies = max(self.pending_replies, 1)
+        self.fail(reason)
 
     def _send(self, packed: bytes) -> None:
         assert self._socket is not None
         try:
             if self._socket.send(packed, socket.MSG_DONTWAIT) < len(packed):
-                self.lose("it has stopped reading")
+                self.fail("it has stopped reading")
         except OSError as error:
-            self.lose(error.strerror or str(error))
+            self.fail(error.strerror or str(error))

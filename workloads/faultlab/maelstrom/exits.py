@@ -70,7 +70,7 @@ def ended(node: str, code: int | None, log: Log, now_ns: int, *, lacks_its_folde
     `code` is negative for a signal, and None if the process still runs. With `lacks_its_folder`, the command
     names the current folder, as `go run .` does, and the node never printed anything.
     """
-    last_lines = log.lines(0, now_ns, most=8)
+    last_lines = log.lines(0, now_ns, limit=8)
     error = _fatal_error(node, log, last_lines, now_ns)
     if code is None:
         message = f"{node} closed its stdin or stdout at {seconds(now_ns)}"

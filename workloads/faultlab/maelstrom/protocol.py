@@ -6,7 +6,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 import msgspec
 
-from faultlab.history.limits import TOO_DEEP, too_deep
+from faultlab.history.limits import TOO_DEEP, is_too_deep
 from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.words import excerpt, listed, shown
 
@@ -101,7 +101,7 @@ def _flaw(line: bytes) -> str:
     """Returns a clause that says why a line is not a message, and how to fix it."""
     if line.startswith(codecs.BOM_UTF8):
         return "which begins with a byte order mark: write UTF-8 without one"
-    if too_deep(line):
+    if is_too_deep(line):
         return f"but {TOO_DEEP}"
     try:
         decoded = msgspec.json.decode(line)
@@ -124,7 +124,7 @@ def _flaw(line: bytes) -> str:
 
 def read_body(node: str, body: bytes) -> dict[str, Any]:
     """Parses a body that was sent to a client or a service. Raises NodeError."""
-    if too_deep(body):
+    if is_too_deep(body):
         raise NodeError(node, f"{node} sent `{excerpt(body)}`, but {TOO_DEEP}")
     try:
         decoded: dict[str, Any] = msgspec.json.decode(body)

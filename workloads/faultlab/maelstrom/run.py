@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Sequence
 from typing import Final
 
-from faultlab.checker.consistency.check import collector_paused
+from faultlab.checker.consistency.check import pause_garbage_collector
 from faultlab.history import pair_events
 from faultlab.maelstrom.errors import NodeError
 from faultlab.maelstrom.options import Options
@@ -60,7 +60,7 @@ class Run:
         self._late_ns: list[int] = []
         self._remarks: list[str] = []
 
-    @collector_paused()  # With a long history, its pauses would add to the latencies.
+    @pause_garbage_collector()  # With a long history, its pauses would add to the latencies.
     def execute(self, faults: Sequence[Fault] | None = None) -> Record:
         """Runs all phases, with these faults or else the options'. A node that breaks the protocol ends the
         run, and the record says so."""

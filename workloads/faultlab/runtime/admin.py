@@ -14,7 +14,7 @@ from typing import Any, Generic, Protocol, TypeVar
 import msgspec
 from aiohttp import web
 
-from faultlab.contract.addresses import host_port, listen_host
+from faultlab.contract.addresses import format_host_port, listen_host
 from faultlab.contract.member import KEY_HEADER
 
 from .errors import ListenError
@@ -83,7 +83,7 @@ class AdminServer(Generic[EventT]):
             await web.TCPSite(self._runner, listen_host(host), port).start()
         except OSError as error:
             raise ListenError(
-                f"cannot listen for the lab on {host_port(host, port)}: {error.strerror}"
+                f"cannot listen for the lab on {format_host_port(host, port)}: {error.strerror}"
             ) from error
 
     async def stop(self) -> None:

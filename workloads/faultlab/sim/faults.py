@@ -36,9 +36,11 @@ class Faults:
         name = self._target(action)
         undo = self.kinds[action.kind](self, action, name)
         if undo is None:
-            self._world.recorder.note("action", name, number=action.id, text=f"skipped: {action.describe()}")
+            self._world.recorder.record(
+                "action", name, number=action.id, text=f"skipped: {action.describe()}"
+            )
             return
-        self._world.recorder.note("action", name, number=action.id, text=action.describe())
+        self._world.recorder.record("action", name, number=action.id, text=action.describe())
         if action.lasts_ns:
             self.active[action.id] = undo
             self._world.loop.after(action.lasts_ns, self._undo, action.id)
@@ -46,7 +48,7 @@ class Faults:
     def _undo(self, action_id: int) -> None:
         undo = self.active.pop(action_id, None)
         if undo is not None:
-            self._world.recorder.note("undone", number=action_id)
+            self._world.recorder.record("undone", number=action_id)
             undo()
 
     def _target(self, action: Action) -> str:
@@ -69,7 +71,7 @@ class Faults:
             return None
         reason = f"action {action.id}"
         machine.held[reason] = None
-        self._world.end(name, power=power, why=action.kind)
+        self._world.end(name, power=power, reason=action.kind)
 
         def restart() -> None:
             machine.held.pop(reason, None)
@@ -125,11 +127,11 @@ class Faults:
         if process is None or machine.paused:
             return None
         machine.pause()
-        self._world.recorder.note("paused", name)
+        self._world.recorder.record("paused", name)
 
         def resume() -> None:
             if not process.ended:
-                self._world.recorder.note("resumed", name)
+                self._world.recorder.record("resumed", name)
                 machine.resume()
 
         return resume

@@ -23,7 +23,7 @@ class Marks:
             raise KeyError(f"there is no coverage mark {mark!r}; register it in the system's MARKS")
         count = self._counts.get(mark, 0)
         if not count:
-            self._recorder.note("mark", text=mark)
+            self._recorder.record("mark", text=mark)
         self._counts[mark] = count + 1
 
     def counts(self) -> dict[str, int]:

@@ -27,7 +27,7 @@ def run_phases(
     the history; a violation skips the remaining ones. `history` is the list that the clients fill.
     """
     world.transport.steps_clocks = world.recorder.has_sink  # Only a trace shows the logical clocks.
-    world.recorder.note("phase", text="chaos")
+    world.recorder.record("phase", text="chaos")
     start()
     world.loop.run(chaos_ns)
     for phase in after_chaos:

@@ -115,7 +115,7 @@ class Recorder:
         """Whether anybody reads the events."""
         return self._sink is not None
 
-    def note(self, kind: EventKind, member: str = "", other: str = "", **fields: Any) -> None:
+    def record(self, kind: EventKind, member: str = "", other: str = "", **fields: Any) -> None:
         """Records an event at the current time. `fields` are those of TraceEvent."""
         parts = self._parts
         parts.append(f"{self._loop.now} {kind} {member} {other} {fields}")

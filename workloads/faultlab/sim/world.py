@@ -99,7 +99,7 @@ class World(Generic[NodeT]):
             int(tick_ns * self.streams.clocks.random()), self._tick, process, self.loop.now + tick_ns
         )
 
-    def end(self, name: str, *, power: bool, why: str) -> None:
+    def end(self, name: str, *, power: bool, reason: str) -> None:
         """Ends the process on a machine, with a power cut if `power`. `reason` goes into the trace."""
         machine = self.machines[name]
         process = machine.process
@@ -107,7 +107,7 @@ class World(Generic[NodeT]):
         machine.paused = False
         if process is None:
             return
-        self.recorder.note("crashed", name, number=process.life, text=why)
+        self.recorder.record("crashed", name, number=process.life, text=reason)
         self.ended(name)
         if not power:
             # The kernel survives and closes the connections; the others see it.
@@ -151,7 +151,7 @@ class World(Generic[NodeT]):
         if isinstance(error, OSError):
             self.disk_failed(process, error)
             return
-        self.end(process.machine.name, power=False, why=repr(error))
+        self.end(process.machine.name, power=False, reason=repr(error))
         self.violated(process.id, f"member broken: {error!r}")
 
     def disk_failed(self, process: Process[Any], error: OSError) -> None:
@@ -159,9 +159,9 @@ class World(Generic[NodeT]):
         if process.ended:
             return
         name = process.machine.name
-        self.recorder.note("disk", name, text=str(error))
+        self.recorder.record("disk", name, text=str(error))
         self.marks.reach(self.machines[name].files.failure)
-        self.end(name, power=False, why=str(error))
+        self.end(name, power=False, reason=str(error))
         self.on_ended(name)
 
     def _connection_lost(self, process: Process[NodeT], gone: Process[NodeT]) -> None:

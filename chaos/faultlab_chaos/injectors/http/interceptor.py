@@ -276,11 +276,11 @@ class Interceptor:
         while counts.open_connections and time.monotonic() < deadline_s and not self._hurry.wait(_TICK_S):
             counts = _ask(relay, messages.Request())
 
-    def _fail(self, why: str) -> None:
+    def _fail(self, reason: str) -> None:
         """Reports the failure for as long as there are leases."""
-        _log.warning("pod %s: %s", self._target.pod.name, why)
+        _log.warning("pod %s: %s", self._target.pod.name, reason)
         with self._changed:
-            self.failure = why
+            self.failure = reason
             for stats in self._accounts.values():
                 stats.report = replace(stats.report, lost=True)
         while not self._is_done:

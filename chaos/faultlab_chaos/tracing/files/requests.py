@@ -44,15 +44,15 @@ def write_of(call: Call) -> Write:
     """Returns the write that a call of `syscalls.WRITES` or `COPIES` requests."""
     _, address, count, fourth, fifth, _ = call.arguments
     if call.number in _SENDFILE:
-        return _write(call, None, fourth)
+        return _make_write(call, None, fourth)
     if call.number in COPIES:
         offset = _read_number(call.thread, fourth) if fourth else None
-        return _write(call, offset, fifth)
+        return _make_write(call, offset, fifth)
 
     is_vectored = call.number not in (syscalls.WRITE, syscalls.PWRITE)
     length = _length_of_vectors(call.thread, address, count) if is_vectored else count
     has_offset = call.number not in (syscalls.WRITE, syscalls.WRITEV) and fourth >= 0
-    return _write(call, fourth if has_offset else None, length, call.write_flags)
+    return _make_write(call, fourth if has_offset else None, length, call.write_flags)
 
 
 def submitted(call: Call) -> Iterator[tuple[int, Write | Sync]]:
@@ -71,7 +71,7 @@ def submitted(call: Call) -> Iterator[tuple[int, Write | Sync]]:
             elif opcode in (_AIO_PWRITE, _AIO_PWRITEV) and offset >= 0:
                 if opcode == _AIO_PWRITEV:
                     length = _length_of_vectors(call.thread, address, length)
-                yield index, _write(file, offset, length, flags)
+                yield index, _make_write(file, offset, length, flags)
     except OSError as error:
         if error.errno not in (errno.EFAULT, errno.ENOENT):  # A bad address, or a closed descriptor.
             raise
@@ -97,7 +97,7 @@ def setup_flags(call: Call) -> int:
     return _read_number(call.thread, call.arguments[1] + 8) & 0xFFFFFFFF
 
 
-def _write(file: OpenFile, offset: int | None, length: int, flags: int = 0) -> Write:
+def _make_write(file: OpenFile, offset: int | None, length: int, flags: int = 0) -> Write:
     """Builds a `Write`.
 
     An `offset` of None means the descriptor's position, and `flags` are those of pwritev2.

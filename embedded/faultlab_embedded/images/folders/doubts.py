@@ -81,7 +81,7 @@ def note_skipped(shell: Shell, command: str, summary: str) -> None:
         stage.note_sources(options)
         stage.doubts += hints
     if uses_pip and re.search(r"\suninstall\s", text):
-        stage.skipped_uninstall = shell.place
+        stage.skipped_uninstall = shell.location
     stage.makes_wheels |= bool(_MAKES_WHEELS.search(text))
 
 

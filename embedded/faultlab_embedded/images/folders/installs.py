@@ -69,7 +69,7 @@ def uninstall(shell: Shell, arguments: Sequence[str]) -> bool:
     ]
     if "pip" in names or not all(re.fullmatch(r"\w[\w.-]*", name) for name in names):
         return False
-    shell.stage.uninstalls |= dict.fromkeys(names, shell.place)
+    shell.stage.uninstalls |= dict.fromkeys(names, shell.location)
     return True
 
 
@@ -238,8 +238,8 @@ class _Command:
             (indexes.long_name(option), value) for option, value in (*self.sources, *self._inputs.sources)
         ]
 
-    def _doubt(self, what: str) -> None:
-        self.doubts.append(f"{what} ({self._shell.place})")
+    def _doubt(self, description: str) -> None:
+        self.doubts.append(f"{description} ({self._shell.location})")
 
 
 def _has_uv_sources(pyproject: str) -> bool:

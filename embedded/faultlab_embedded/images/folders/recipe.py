@@ -220,17 +220,19 @@ class _Reader:
         if not instruction.text:
             raise ValueError(f"{keyword} needs an argument")
 
-    def _skip(self, what: str, instruction: Instruction) -> None:
-        self._stage.skipped.append(f"{what} (line {instruction.line})")
+    def _skip(self, description: str, instruction: Instruction) -> None:
+        self._stage.skipped.append(f"{description} (line {instruction.line})")
 
-    def _skip_and_search(self, what: str, instruction: Instruction) -> None:
+    def _skip_and_search(self, description: str, instruction: Instruction) -> None:
         """Skips an instruction that may bring pip settings along, and searches it for index hints."""
-        self._skip(what, instruction)
-        self._search(what, instruction)
+        self._skip(description, instruction)
+        self._search(description, instruction)
 
-    def _search(self, what: str, instruction: Instruction) -> None:
-        if doubts.names_an_index(f"{what} {instruction.text}\n{instruction.heredoc or ''}", self._stage):
-            self._stage.doubts.append(f"{what}, which is left out (line {instruction.line})")
+    def _search(self, description: str, instruction: Instruction) -> None:
+        if doubts.names_an_index(
+            f"{description} {instruction.text}\n{instruction.heredoc or ''}", self._stage
+        ):
+            self._stage.doubts.append(f"{description}, which is left out (line {instruction.line})")
 
     def _install_requirements(self, *, has_dockerfile: bool) -> None:
         stage = self._stage

@@ -73,13 +73,13 @@ def entries(text: str) -> Iterator[Option]:
     without_comments = re.sub(r"(?m)(?<!\S)#.*", "", "\n".join(text.splitlines()))
     for line in map(str.strip, without_comments.replace("\\\n", "").splitlines()):
         if line.startswith("-"):
-            yield from _options(line)
+            yield from _parse_options(line)
         elif line:
             line = re.sub(r"^(?:[^\s@]+\s*@\s*)?file:(?!//)", "./", line)
             yield "", re.split(r";|\s--", line)[0].strip()
 
 
-def _options(line: str) -> Iterator[Option]:
+def _parse_options(line: str) -> Iterator[Option]:
     try:
         words = iter(shlex.split(line))
     except ValueError:

@@ -15,7 +15,7 @@ class Shell:
     """The directory, variables and files that are visible while one RUN line is interpreted."""
 
     stage: Stage
-    place: str
+    location: str
     """The location in the Dockerfile for messages, such as `line 4`."""
     directory: str
     variables: dict[str, str]
@@ -46,9 +46,9 @@ class Shell:
         file = self.mounted.get(path) or self.stage.files.get(path)
         return read_text(file.source) if file else None
 
-    def doubt(self, what: str) -> None:
+    def doubt(self, description: str) -> None:
         """Records something on this line that may choose an index for later installs."""
-        self.stage.doubts.append(f"{what} ({self.place})")
+        self.stage.doubts.append(f"{description} ({self.location})")
 
     def index_options(self, *, for_uv: bool) -> tuple[list[Option], list[str]]:
         """Returns the (index options, index hints) that pip.conf files and variables now give an install.

@@ -9,7 +9,7 @@ from typing import Final
 
 from faultlab_cli.runs.load_files.withheld import why_not_by_name
 
-MOST_ENTRIES: Final = 20_000
+MAX_ENTRIES: Final = 20_000
 """How many directory entries may be examined to match one pattern."""
 _PROJECT_MARKS: Final = (".git", "pyproject.toml", "setup.py")
 
@@ -66,7 +66,7 @@ def matches(folder: Path, pattern: Sequence[str]) -> list[Path]:
         if component == "**":
             pending.append((folder, tuple(rest or ["*"])))
         for path in _entries(folder) if is_pattern(component) else [folder / component]:
-            if next(entry_counter) > MOST_ENTRIES:
+            if next(entry_counter) > MAX_ENTRIES:
                 raise TooMany
             if component == "**":
                 if os.path.isdir(path) and not os.path.islink(path) and not why_not_by_name(path, folder):

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from faultlab.contract.locustfile.left_behind import MOST_NAMES, MOST_PACKED_BYTES, LeftBehind, Reason
+from faultlab.contract.locustfile.left_behind import MAX_NAMES, MAX_PACKED_BYTES, LeftBehind, Reason
 from faultlab_cli.runs.load_files.folders import is_general, normal, project_of
 from faultlab_cli.runs.load_files.parcel import Parcel
 from faultlab_cli.runs.load_files.search import Found
@@ -23,7 +23,7 @@ def left_behind(parcel: Parcel, found: Found, file: Path, cwd: Path, root: Path)
     `root` is the folder to which the paths of the sent files are relative.
     """
     entries = [*parcel.withheld.items(), *_around(parcel, found, file, cwd).items()]
-    entries = [(path, reason) for path, reason in entries if str(path).isprintable()][:MOST_NAMES]
+    entries = [(path, reason) for path, reason in entries if str(path).isprintable()][:MAX_NAMES]
     # A path that climbs and then descends can be followed only if the folders along it have names.
     climbing_paths = [path for path in found.far.ways if not file.is_relative_to(normal(path))]
     passed_folders: list[Path] = []
@@ -45,7 +45,7 @@ def left_behind(parcel: Parcel, found: Found, file: Path, cwd: Path, root: Path)
             os.fsencode(folder.relative_to(base)).decode(errors="replace") for folder in (root, cwd)
         )
         text = LeftBehind(root_name, cwd_name, files, folders, absolute).packed()
-        if len(text) <= MOST_PACKED_BYTES:
+        if len(text) <= MAX_PACKED_BYTES:
             return text
         if not entries:
             break
@@ -110,7 +110,7 @@ class _Listing:
 
     def _list(self, folder: Path) -> None:
         """Records the unsent files of one folder, and queues its subfolders."""
-        is_full = len(self.files) + len(self._seen) > MOST_NAMES
+        is_full = len(self.files) + len(self._seen) > MAX_NAMES
         paths = [] if is_full else _entries(folder)
         is_incomplete = is_full or len(paths) > MOST_IN_A_FOLDER
         if is_incomplete and not (folder in self._flat and folder in self._ancestors):

@@ -8,10 +8,10 @@ from typing import Final
 
 from faultlab.contract.locustfile.files import (
     LIMITS,
-    LONGEST_PATH,
-    MOST_FILES,
-    MOST_SENT_BYTES,
-    MOST_UNPACKED_BYTES,
+    MAX_FILES,
+    MAX_PATH_BYTES,
+    MAX_SENT_BYTES,
+    MAX_UNPACKED_BYTES,
     Files,
     pack,
     sent_bytes,
@@ -159,7 +159,7 @@ class Parcel:
             if self.is_excluded(path):
                 continue
             # Beyond the limit the group will not be sent, whatever its files contain.
-            content = _content(path) if size <= MOST_UNPACKED_BYTES else b""
+            content = _content(path) if size <= MAX_UNPACKED_BYTES else b""
             if reason := self._why_not(path, request, content):
                 self._withhold(path, reason)
             else:
@@ -171,7 +171,7 @@ class Parcel:
         """Adds all the files, or none if they do not fit. Returns whether they fit."""
         paths = [path for path in paths if path not in self.contents]
         unpacked = sum(map(len, self.contents.values())) + sum(map(_size, paths))
-        if len(self.contents) + len(paths) > MOST_FILES or unpacked > MOST_UNPACKED_BYTES:
+        if len(self.contents) + len(paths) > MAX_FILES or unpacked > MAX_UNPACKED_BYTES:
             return False
         contents, packed = dict(self.contents), dict(self._packed)
         sent = sum(sent_bytes(str(path), text) for path, text in packed.items())
@@ -183,7 +183,7 @@ class Parcel:
                 continue
             contents[path], packed[path] = content, pack(content)
             sent += sent_bytes(str(path), packed[path])
-            if sent > MOST_SENT_BYTES:
+            if sent > MAX_SENT_BYTES:
                 return False
         self.contents, self._packed = contents, packed
         return True
@@ -204,13 +204,13 @@ class Parcel:
         """
         text, packed = {}, {}
         sent = sum(sent_bytes(str(path), packed_text) for path, packed_text in self._packed.items())
-        room = min(READABLE_BYTES, MOST_SENT_BYTES - sent)
+        room = min(READABLE_BYTES, MAX_SENT_BYTES - sent)
         for path in sorted(
             self.contents.keys() - {inline}, key=lambda path: (len(self.contents[path]), path)
         ):
             name, plain = str(path.relative_to(root)), _as_text(self.contents[path][: READABLE_BYTES + 1])
-            if len(os.fsencode(name)) > LONGEST_PATH or not name.isprintable():
-                raise CliError(f"a load's paths have up to {LONGEST_PATH} bytes of UTF-8: rename {name!r}")
+            if len(os.fsencode(name)) > MAX_PATH_BYTES or not name.isprintable():
+                raise CliError(f"a load's paths have up to {MAX_PATH_BYTES} bytes of UTF-8: rename {name!r}")
             if plain is not None and sent_bytes(name, plain) <= room:
                 text[name] = plain
                 room -= sent_bytes(name, plain)
@@ -226,7 +226,7 @@ class Parcel:
 def _content(path: Path) -> bytes:
     """Returns the file's content, or empty bytes if it is unreadable or too large to be sent."""
     try:
-        return path.read_bytes() if _size(path) <= MOST_UNPACKED_BYTES else b""
+        return path.read_bytes() if _size(path) <= MAX_UNPACKED_BYTES else b""
     except OSError:
         return b""
 

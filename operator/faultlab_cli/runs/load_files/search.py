@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from faultlab.contract.locustfile.files import MOST_FILES
+from faultlab.contract.locustfile.files import MAX_FILES
 from faultlab_cli.runs.load_files.far_paths import FarPaths, far_paths
 from faultlab_cli.runs.load_files.folders import (
     TooMany,
@@ -116,7 +116,7 @@ class Search:
         """
         found, given_texts = self._found, [(name, self._file.parent) for name in names]
         found.named.update([self._file, *included])
-        while len(found.named | found.matched) <= MOST_FILES:
+        while len(found.named | found.matched) <= MAX_FILES:
             count_before = self._progress()
             self._read_new_modules()
             texts: list[tuple[str, Path]] = []

@@ -10,7 +10,7 @@ from faultlab.contract.locustfile.settings import (
     CONFIG_FILES,
     LAB_SETTINGS,
     LAB_VARIABLES,
-    LARGEST_CONFIG_BYTES,
+    MAX_CONFIG_BYTES,
     BadSettings,
     read_settings,
 )
@@ -76,7 +76,7 @@ def settings_for(file: Path, cwd: Path, is_excluded: Callable[[Path], bool]) -> 
 def _read(source: Path) -> dict[str, str]:
     try:
         with source.open("rb") as stream:
-            return read_settings(str(source), stream.read(LARGEST_CONFIG_BYTES + 1))
+            return read_settings(str(source), stream.read(MAX_CONFIG_BYTES + 1))
     except OSError as error:
         raise CliError(f"{source}: {error.strerror}") from error
     except BadSettings as error:

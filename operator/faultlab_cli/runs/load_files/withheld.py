@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Final
 
 from faultlab.contract.locustfile.credentials import (
+    contains_credential,
+    contains_login,
     has_credential_name,
-    has_telling_name,
-    holds_a_credential,
-    holds_a_login,
+    has_suspicious_name,
 )
 from faultlab.contract.locustfile.left_behind import Reason
 
@@ -60,13 +60,13 @@ class Gate:
             return reason
         if real != path and (reason := why_not_by_name(real, Path(os.path.realpath(below)))):
             return reason
-        if holds_a_credential(path.name, content):
+        if contains_credential(path.name, content):
             return Reason.CREDENTIAL
         if request is Request.NAMED:
             return None
         # The folders around the code say nothing about one file.
         own_paths = [*_own_parts(path, self._folder), *_own_parts(real, self._folder)]
-        if any(has_telling_name(own_path.name) for own_path in own_paths) or holds_a_login(content):
+        if any(has_suspicious_name(own_path.name) for own_path in own_paths) or contains_login(content):
             return Reason.SUSPECT
         ignored = self._ignored_around(path)
         if ignored is None:

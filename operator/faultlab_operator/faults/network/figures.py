@@ -117,7 +117,7 @@ def _of_effect(effect: effects.Effect, counts: Sequence[EffectCount]) -> Iterato
         yield _compared(text, hit / seen, requested, f"{requested * 100:.3g} %")
 
 
-def _compared(text: str, got: float, asked: float, shown: str, allowance: float = 0.0) -> Figure:
+def _compared(text: str, got: float, requested: float, shown: str, allowance: float = 0.0) -> Figure:
     """Returns a figure that says whether `actual` is close to `requested`. If not, it names the latter."""
-    is_close = abs(got - asked) <= max(asked * TOLERANCE, allowance)
+    is_close = abs(got - requested) <= max(requested * TOLERANCE, allowance)
     return Figure(text if is_close else f"{text} ({shown} requested)", is_close)

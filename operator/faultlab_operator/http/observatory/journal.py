@@ -14,7 +14,7 @@ import msgspec
 from faultlab.contract.observatory import Change, Gone, Mark, Tick
 
 KEPT_MS: Final = 3600 * 1000
-MOST_BYTES: Final = 64 * 1024**2
+MAX_BYTES: Final = 64 * 1024**2
 """The size limit of all retained changes."""
 AT_ONCE_BYTES: Final = 256 * 1024
 """The size of one read. Whatever a connection does not accept waits in memory."""
@@ -53,15 +53,21 @@ class Journal:
     """
 
     def __init__(
-        self, life: str, world: str, page: str = "", *, kept_ms: int = KEPT_MS, most_bytes: int = MOST_BYTES
+        self,
+        instance_id: str,
+        world: str,
+        page: str = "",
+        *,
+        kept_ms: int = KEPT_MS,
+        max_bytes: int = MAX_BYTES,
     ) -> None:
-        self._life = life
+        self._instance_id = instance_id
         self._place = b'"world":%s,"page":%s' % (msgspec.json.encode(world), msgspec.json.encode(page))
         self._kept_ms = kept_ms
-        self._most_bytes = most_bytes
+        self._max_bytes = max_bytes
         self._entries: deque[_Entry] = deque()
         self._bytes = 0
-        self._before: dict[_Key, bytes] = {}
+        self._evicted_state: dict[_Key, bytes] = {}
         """The state produced by the evicted entries."""
         self._state: dict[_Key, bytes] = {}
         self.end = 1
@@ -74,18 +80,18 @@ class Journal:
     def add(self, change: Change, now_ms: int) -> None:
         data = msgspec.json.encode(change)
         key = None if isinstance(change, Tick | Mark) else (_type(change), getattr(change, "id", ""))
-        frame = b"id: %s-%d\ndata: %s\n\n" % (self._life.encode(), self.end, data)
+        frame = b"id: %s-%d\ndata: %s\n\n" % (self._instance_id.encode(), self.end, data)
         entry = _Entry(now_ms, key, isinstance(change, Gone), frame)
         _apply(self._state, entry)
         self._entries.append(entry)
         self._bytes += len(frame)
         self.end += 1
         while self._entries[0].added_ms < now_ms - self._kept_ms or (
-            self._bytes > self._most_bytes and len(self._entries) > 1
+            self._bytes > self._max_bytes and len(self._entries) > 1
         ):
             oldest = self._entries.popleft()
             self._bytes -= len(oldest.frame)
-            _apply(self._before, oldest)
+            _apply(self._evicted_state, oldest)
         self._shared = None
         self._news.set()
 
@@ -93,7 +99,7 @@ class Journal:
         """Returns (the state `back_ms` ago as an encoded `Lab`, the number of the next entry)."""
         if not back_ms:
             return self._lab(self._state, now_ms), self.end
-        state, first = dict(self._before), self.end - len(self._entries)
+        state, first = dict(self._evicted_state), self.end - len(self._entries)
         then_ms = now_ms - back_ms
         for entry in self._entries:
             if entry.added_ms > then_ms:
@@ -105,12 +111,12 @@ class Journal:
     def lab_event(self, now_ms: int, back_ms: int = 0) -> tuple[bytes, int]:
         """Returns the same as `encode_lab`, but as a server-sent event with the id of the preceding entry."""
         data, first = self.lab(now_ms, back_ms)
-        return b"id: %s-%d\ndata: %s\n\n" % (self._life.encode(), first - 1, data), first
+        return b"id: %s-%d\ndata: %s\n\n" % (self._instance_id.encode(), first - 1, data), first
 
     def after(self, event_id: str) -> int | None:
         """Returns the number of the entry after the event with this id, or None if it is not retained."""
         instance_id, _, number = event_id.rpartition("-")
-        if instance_id != self._life or not number.isdecimal() or len(number) > 15:
+        if instance_id != self._instance_id or not number.isdecimal() or len(number) > 15:
             return None
         following = int(number) + 1
         return following if self.end - len(self._entries) <= following <= self.end else None

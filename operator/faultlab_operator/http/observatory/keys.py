@@ -50,7 +50,7 @@ class Request(NamedTuple):
 class KeyClient(NamedTuple):
     """Sends requests in one protocol."""
 
-    ask: Callable[[aiohttp.ClientSession, Where, Request], Awaitable[Answer]]
+    send: Callable[[aiohttp.ClientSession, Where, Request], Awaitable[Answer]]
     """Sends a request and returns the reply. Raises OSError, NoReply or aiohttp.ClientError."""
     command: Callable[[Where, Request], tuple[str, ...]]
     """Builds the equivalent shell command."""
@@ -62,7 +62,7 @@ async def answer_of(http: aiohttp.ClientSession, speaks: str, at: Where, request
     write_note = "nothing was written" if request.value is None else "it may have been written all the same"
     try:
         async with asyncio.timeout(TIMEOUT_S):
-            reply = await KEY_CLIENTS[speaks].ask(http, at, request)
+            reply = await KEY_CLIENTS[speaks].send(http, at, request)
     except TimeoutError:
         reply = Answer(error=f"no answer within {TIMEOUT_S:.0f} s: {write_note}")
     except ConnectionRefusedError:
@@ -115,23 +115,23 @@ async def _ask_own(_http: aiohttp.ClientSession, at: Where, request: Request) ->
         return _answer(reply)
     value, (responder, term, *_) = reply
     result = _answer(value)
-    return msgspec.structs.replace(result, member=_text(responder) if responder else None, term=term)
+    return msgspec.structs.replace(result, member=_to_text(responder) if responder else None, term=term)
 
 
 def _answer(reply: Any) -> Answer:
     if isinstance(reply, hiredis.ReplyError):
         return Answer(error=str(reply))
-    return Answer(value=None if reply is None else _text(reply))
+    return Answer(value=None if reply is None else _to_text(reply))
 
 
-def _text(value: Any) -> str:
+def _to_text(value: Any) -> str:
     return value.decode("utf-8", "backslashreplace") if isinstance(value, bytes) else str(value)
 
 
 async def _ask_etcd(http: aiohttp.ClientSession, at: Where, request: Request) -> Answer:
-    body = {"key": _coded(request.key)}
+    body = {"key": _encode_base64(request.key)}
     if request.value is not None:
-        body["value"] = _coded(request.value)
+        body["value"] = _encode_base64(request.value)
     url = f"http://{url_host(at.host)}:{at.port}/v3/kv/{'range' if request.value is None else 'put'}"
     async with http.post(url, json=body, allow_redirects=False) as response:
         raw = b""
@@ -154,7 +154,7 @@ async def _ask_etcd(http: aiohttp.ClientSession, at: Where, request: Request) ->
     return Answer(value=value, term=term)
 
 
-def _coded(text: str) -> str:
+def _encode_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 

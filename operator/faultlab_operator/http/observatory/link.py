@@ -3,7 +3,7 @@
 They could read the key from which the token is derived there anyway.
 """
 
-from faultlab.contract.observatory import page_token
+from faultlab.contract.observatory import derive_page_token
 from faultlab_operator.core import Cache, Settings
 from faultlab_operator.kube.agent_key import SECRET, usable_key
 from faultlab_operator.kube.client import KubeClient
@@ -18,4 +18,4 @@ async def page_link(connection: Connection, settings: Settings) -> str:
     async with KubeClient(connection, Cache()) as kube:
         secret = await kube.get("Secret", settings.namespace, SECRET)
     page = settings.pages_url or f"http://localhost:{settings.http_port}"
-    return f"{page}/#token={page_token(usable_key(secret, settings.namespace))}"
+    return f"{page}/#token={derive_page_token(usable_key(secret, settings.namespace))}"

@@ -8,7 +8,7 @@ from typing import Final, Literal
 import msgspec
 
 from faultlab.checker.consistency import ConsistencyResult, check_consistency
-from faultlab.checker.consistency.steps import describe
+from faultlab.checker.consistency.steps import describe_operation
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import HistoryError
@@ -81,7 +81,7 @@ def run_consistency_check(run: RecordedRun, deadline: float, gap_ns: int | None,
     evidence = {
         "anomaly": outcome.anomaly,
         "operations": [
-            {**as_evidence(operation), "label": describe(operation)} for operation in outcome.window
+            {**as_evidence(operation), "label": describe_operation(operation)} for operation in outcome.window
         ],
         "cycle": msgspec.to_builtins(list(outcome.cycle)),
         "premises": msgspec.to_builtins(list(outcome.premises)),
@@ -105,9 +105,12 @@ def _short_message(found: ConsistencyResult) -> str:
     if not found.cycle:
         return found.message
     by_index, last = {operation.index: operation for operation in found.window}, found.cycle[-1]
-    culprit, cycle = describe(by_index[last.before]), f"a cycle of {counted(len(found.cycle), 'operation')}"
+    culprit, cycle = (
+        describe_operation(by_index[last.before]),
+        f"a cycle of {counted(len(found.cycle), 'operation')}",
+    )
     if last.kind == "rw":
-        return f"{found.anomaly}: {culprit}, but had to see that {describe(by_index[last.after])} ({cycle})"
+        return f"{found.anomaly}: {culprit}, but had to see that {describe_operation(by_index[last.after])} ({cycle})"
     return f"{found.anomaly}: {culprit}, which closes {cycle}"
 
 

@@ -17,7 +17,7 @@ from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import counted, duration, names, seconds
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
@@ -61,7 +61,7 @@ class DurabilityChecks:
         if not self.lost.total and (reason := self._why_unknown(durability)):
             return CheckRecord(name, "unknown", durability.judged, elapsed_ms, reason)
         message = "the last reads show every acknowledged write, or what was written later"
-        figures = self.lost.figures(totals(self.run.operations).last_end_ns)
+        figures = self.lost.figures(compute_totals(self.run.operations).last_end_ns)
         record = CheckRecord(name, "pass", durability.judged, elapsed_ms, message, figures=figures)
         if self.lost.total:
             evidence, damage = self._evidence(durability), self.lost.damage()

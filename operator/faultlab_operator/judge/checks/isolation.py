@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, combinations
 from typing import Any, Final, NamedTuple
 
-from faultlab.checker.consistency.steps import describe
+from faultlab.checker.consistency.steps import describe_operation
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.load import ABORTS, ENTRY_DOLLARS, LIST_APPEND, Pattern, is_long_fork
 from faultlab.contract.run import CheckRecord
@@ -268,7 +268,9 @@ def _evidence(by: OfPattern, proof: Sequence[Operation]) -> dict[str, Any]:
     pairs = zip(ring, by.edges, strict=True) if len(proof) == len(by.edges) else ()
     return {
         "anomaly": by.cycle,
-        "operations": [{**as_evidence(operation), "label": describe(operation)} for operation in proof],
+        "operations": [
+            {**as_evidence(operation), "label": describe_operation(operation)} for operation in proof
+        ],
         "cycle": [
             {"before": before.index, "after": after.index, "kind": kind, "why": why}
             for (before, after), (kind, why) in pairs

@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-from faultlab.checker.consistency.steps import describe
+from faultlab.checker.consistency.steps import describe_operation
 from faultlab.checker.isolation import LEVELS, as_dependencies, check_isolation, explain
 from faultlab.checker.isolation.levels import Rule
 from faultlab.contract.load import LIST_APPEND
@@ -129,7 +129,7 @@ def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name:
     anomaly = next((candidate for candidate in forbidden if candidate.cycle), forbidden[0])
     evidence = {
         "anomaly": anomaly.title,
-        "operations": [{**as_evidence(op), "label": describe(op)} for op in anomaly.transactions],
+        "operations": [{**as_evidence(op), "label": describe_operation(op)} for op in anomaly.transactions],
         "cycle": msgspec.to_builtins(list(as_dependencies(anomaly))),
         "premises": [],
     }

@@ -20,13 +20,13 @@ class _Due:
 
     def is_missed_by(self, read: Operation) -> bool:
         if self.elements:
-            return not self.elements <= _elements(read.result)
+            return not self.elements <= _parse_elements(read.result)
         return self.version is not None and read.version is not None and read.version < self.version
 
     def learn(self, operation: Operation, *, is_list: bool) -> None:
         """Adds what the operation wrote or read to what later reads must show."""
         if is_list:
-            self.elements |= _elements(operation.value if operation.is_write else operation.result)
+            self.elements |= _parse_elements(operation.value if operation.is_write else operation.result)
         elif operation.version is not None:
             self.version = max(operation.version, self.version or 0)
 
@@ -57,7 +57,7 @@ def _forgetful_reads(operations: Iterable[Operation], *, of_writes: bool) -> Ite
             required.learn(operation, is_list=operation.key in lists)
 
 
-def _elements(value: object) -> set[str]:
+def _parse_elements(value: object) -> set[str]:
     """Returns the elements of a list, given as a real list or as text with a comma after each."""
     if value is None:
         return set()

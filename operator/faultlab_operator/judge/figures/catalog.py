@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import StatusSample
 from faultlab.contract.run import RunEvent
-from faultlab.history.operations import UNEQUAL, Operation
-from faultlab.history.table import between
+from faultlab.history.operations import CAS_MISMATCH, Operation
+from faultlab.history.table import select_started_between
 from faultlab_operator.common.formatting import counted
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.steady.catalog import STEADY
@@ -53,18 +53,18 @@ class OverPeriod(NamedTuple):
 
 
 def _served(operation: Operation) -> bool:
-    return operation.outcome == "ok" or operation.error == UNEQUAL
+    return operation.outcome == "ok" or operation.error == CAS_MISMATCH
 
 
 def _throughput(period: Period) -> tuple[float, str]:
-    begun = between(period.operations, period.start_ns, period.end_ns)
+    begun = select_started_between(period.operations, period.start_ns, period.end_ns)
     count = sum(_served(op) and (op.completed or 0) < period.end_ns for op in begun)
     rate = count * NS_PER_S / (period.end_ns - period.start_ns)
     return rate, f"clients completed {rate:,.0f} operations/s"
 
 
 def _latency(period: Period) -> tuple[float, str]:
-    begun = between(period.operations, period.start_ns, period.end_ns)
+    begun = select_started_between(period.operations, period.start_ns, period.end_ns)
     latencies = [(op.completed or 0) - op.due for op in begun if _served(op)]
     if not latencies:
         raise Unmeasurable("no operation succeeded in this period")
@@ -73,7 +73,7 @@ def _latency(period: Period) -> tuple[float, str]:
 
 
 def _error_rate(period: Period) -> tuple[float, str]:
-    served = Counter(map(_served, between(period.operations, period.start_ns, period.end_ns)))
+    served = Counter(map(_served, select_started_between(period.operations, period.start_ns, period.end_ns)))
     if not served:
         raise Unmeasurable("no operation began in this period")
     errors, total = served[False], served.total()

@@ -11,7 +11,7 @@ from typing import Final
 
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
-from faultlab.history.table import between
+from faultlab.history.table import select_started_between
 from faultlab_operator.common.formatting import counted, duration, names, quantity
 from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.common.workloads import few
@@ -105,7 +105,9 @@ def _may_be_backlog(growth: Growth, comparison: UsageComparison, run: RecordedRu
     if abs(_measure_drift(growth, comparison)) > MAX_PLATEAU_DRIFT:
         return True
     # Later requests may have been cut off by the end of the load.
-    operations = between(run.operations, period.start_ns, period.end_ns - period.length_ns // 2)
+    operations = select_started_between(
+        run.operations, period.start_ns, period.end_ns - period.length_ns // 2
+    )
     # A healthy store also refuses a compare-and-set.
     outcomes = [operation.outcome == "ok" for operation in operations if operation.f != "cas"]
     return not outcomes or not all(outcomes)

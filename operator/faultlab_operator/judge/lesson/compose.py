@@ -5,9 +5,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from faultlab.contract.lesson import Damage, Figure, Lesson
+from faultlab.contract.lesson import Damage, Figure, Summary
 from faultlab.contract.run import CheckRecord, Verdict
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.checks.consistency import STOP_AT_FIRST_PROOF
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
@@ -25,7 +25,7 @@ MOST_REMARKS: Final = 2
 
 def compose(
     run: RecordedRun, verdict: Verdict, checks: Sequence[CheckRecord], story: Story, figures: Iterable[Figure]
-) -> Lesson:
+) -> Summary:
     """Returns the summary of a verdict. `checks` must still have the onsets of their damage."""
     record, spec = run.record, run.record.scenario_spec
     # What an invalid run finds wrong, other than what it was to show, may be the machine's doing.
@@ -39,7 +39,7 @@ def compose(
     measured = {
         remark.text for remark in story.remarks if remark.measured_by and remark.measured_by in decided
     }
-    return Lesson(
+    return Summary(
         title=spec.title or record.scenario,
         tone=tone(verdict, checks),
         happened=happened(verdict, checks),
@@ -99,7 +99,9 @@ def _suspects(run: RecordedRun) -> Iterator[Suspect]:
         if fault.onset is None:
             continue
         start_ns = history_ns(record, fault.onset)
-        end_ns = history_ns(record, fault.healed_at) if fault.healed_at else totals(run.operations).end_ns
+        end_ns = (
+            history_ns(record, fault.healed_at) if fault.healed_at else compute_totals(run.operations).end_ns
+        )
         window = Window(start_ns, max(start_ns, end_ns))
         sentences = describe_onset(fault, record, window)
         yield Suspect(fault.name, window, " ".join(sentence.text for sentence in sentences))

@@ -11,7 +11,7 @@ from typing import Final
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import CheckRecord, ServiceRecord
 from faultlab.history.operations import Operation
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.activity import is_unequal_cas
 from faultlab_operator.judge.availability import Window, invoked_within, longest_write_gap
@@ -56,7 +56,7 @@ def of_store(
     faults = [fault.window for fault in windows]
     if failover_ms is not None:
         yield Figure("failover", "Failover", failover_ms, "ms")
-    writes_keys = not KEY_WRITES.isdisjoint(totals(run.operations).last_end_ns)
+    writes_keys = not KEY_WRITES.isdisjoint(compute_totals(run.operations).last_end_ns)
     gaps = [gap for fault in faults if (gap := longest_write_gap(lasting, fault)) is not None]
     longest_ms = max((gap.length_ns for gap in gaps), default=0) / NS_PER_MS
     if writes_keys and longest_ms >= run.record.load_profile.outage_ms:

@@ -1,17 +1,17 @@
 """Returns the summary of a stored verdict, which may be from a release that wrote none."""
 
-from faultlab.contract.lesson import Lesson
+from faultlab.contract.lesson import Summary
 from faultlab.contract.run import VerdictDocument
 from faultlab_operator.judge.lesson.happened import happened, tone
 from faultlab_operator.judge.released import upgraded
 
 
-def lesson_of(verdict: VerdictDocument) -> Lesson:
+def lesson_of(verdict: VerdictDocument) -> Summary:
     """Returns the verdict's summary, or derives one from its checks if an earlier release wrote none."""
     if verdict.lesson is not None:
         return verdict.lesson
     checks = upgraded(verdict).checks
-    return Lesson(
+    return Summary(
         title=(verdict.settings or {}).get("title") or verdict.scenario,
         tone=tone(verdict.verdict, checks),
         happened=happened(verdict.verdict, checks),

@@ -16,15 +16,15 @@ from heapq import merge
 from operator import attrgetter
 from typing import Final, NamedTuple
 
-from faultlab.checker.pruning import Pruned
+from faultlab.checker.pruning import PrunedBuckets
 from faultlab.history.operations import Operation
-from faultlab.history.parallel import usable_cores
+from faultlab.history.parallel import count_usable_cores
 from faultlab.history.table import (
     OperationTable,
     map_keys,
     once_per_run,
 )
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.judge.lost_writes.key_types import KINDS, Key, StaleRead, end_of, keys_of
 
 MAX_SHOWN: Final = 200
@@ -119,7 +119,9 @@ def check_durability(
     Where reads may be stale, a write acknowledged less than `lag_ns` before them proves nothing.
     `loss_points` are the points at which the store may have lost something.
     """
-    quiet_from = max((end for f, end in totals(operations).last_end_ns.items() if f in KINDS), default=0)
+    quiet_from = max(
+        (end for f, end in compute_totals(operations).last_end_ns.items() if f in KINDS), default=0
+    )
     view, omitted = _pruned(operations), Counter[str | None]()
     for stretch in view.omitted if view else ():
         omitted[stretch.key] += stretch.writes
@@ -148,12 +150,16 @@ def check_durability(
     )
 
 
-def _pruned(operations: Sequence[Operation]) -> Pruned | None:
+def _pruned(operations: Sequence[Operation]) -> PrunedBuckets | None:
     """Returns a view of an on-disk history that omits stretches known to have an order.
 
     None for one in memory.
     """
-    return Pruned(operations.keyed, usable_cores()) if isinstance(operations, OperationTable) else None
+    return (
+        PrunedBuckets(operations.keyed, count_usable_cores())
+        if isinstance(operations, OperationTable)
+        else None
+    )
 
 
 def _kept(
@@ -241,7 +247,7 @@ def staleness(operations: Sequence[Operation]) -> Staleness:
     return _combined(results, view)
 
 
-def _combined(parts: Sequence[Staleness], view: Pruned | None) -> Staleness:
+def _combined(parts: Sequence[Staleness], view: PrunedBuckets | None) -> Staleness:
     first: list[StaleRead] = []
     members: set[str] = set()
     for result in parts:

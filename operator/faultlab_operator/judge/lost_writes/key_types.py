@@ -18,7 +18,7 @@ from typing import Final, NamedTuple, Protocol
 
 import msgspec
 
-from faultlab.checker.models.transactions import steps_of
+from faultlab.checker.models.transactions import parse_steps
 from faultlab.checker.values import freeze
 from faultlab.contract.load import LIST_APPEND
 from faultlab.history.operations import READS, Operation
@@ -289,7 +289,7 @@ class _Group:
         self._whole = {write.index: write for write in writes}
         by_key: dict[str, list[Operation]] = {}
         for write in writes:
-            for key, value in {key: value for f, key, value in steps_of(write) if f == "w"}.items():
+            for key, value in {key: value for f, key, value in parse_steps(write) if f == "w"}.items():
                 by_key.setdefault(key, []).append(msgspec.structs.replace(write, value=value))
         self._registers = {key: _Register(key_writes) for key, key_writes in by_key.items()}
 
@@ -322,7 +322,9 @@ class _Group:
 
 def _read_of(key: str, read: Operation) -> Operation:
     """Returns a transaction's read of all keys as a read of one key."""
-    return msgspec.structs.replace(read, result={name: value for _, name, value in steps_of(read)}.get(key))
+    return msgspec.structs.replace(
+        read, result={name: value for _, name, value in parse_steps(read)}.get(key)
+    )
 
 
 class _ListGroup(_Cumulative):

@@ -18,16 +18,16 @@ import msgspec
 from faultlab.contract.locustfile.left_behind import Miss
 from faultlab.contract.own_client import (
     ASSERTION,
+    CLIENT_PROBLEM,
     FINAL_READS,
     MISS,
-    TROUBLE,
-    ClientTrouble,
+    ClientProblem,
     FailedAssertion,
     FinalReads,
 )
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, Operation
-from faultlab.history.table import StoredHistory, between
+from faultlab.history.table import StoredHistory, select_started_between
 from faultlab_operator.common.formatting import counted, names
 from faultlab_operator.judge.lost_writes import Kept, Moment
 from faultlab_operator.judge.lost_writes.key_types import end_of
@@ -39,7 +39,7 @@ _NO_FINAL_READS: Final = "the load ended before its final reads, so a loss could
 class Notes(NamedTuple):
     """What the load recorded in the history about the user's own client."""
 
-    troubles: Sequence[ClientTrouble] = ()
+    troubles: Sequence[ClientProblem] = ()
     final_reads: FinalReads | None = None
     """None if the load did not get that far."""
     misses: Sequence[Miss] = ()
@@ -49,13 +49,13 @@ class Notes(NamedTuple):
 
 
 def notes_in(history: Iterable[Event]) -> Notes:
-    problems: list[ClientTrouble] = []
+    problems: list[ClientProblem] = []
     final_reads: FinalReads | None = None
     misses: list[Miss] = []
     assertions: list[tuple[int, FailedAssertion]] = []
     for event in history.nemesis if isinstance(history, StoredHistory) else history:
-        if event.process == NEMESIS and event.f == TROUBLE:
-            problems.append(msgspec.convert(event.value, ClientTrouble))
+        if event.process == NEMESIS and event.f == CLIENT_PROBLEM:
+            problems.append(msgspec.convert(event.value, ClientProblem))
         elif event.process == NEMESIS and event.f == FINAL_READS:
             final_reads = msgspec.convert(event.value, FinalReads)
         elif event.process == NEMESIS and event.f == MISS:
@@ -67,7 +67,7 @@ def notes_in(history: Iterable[Event]) -> Notes:
 
 def last_answers(operations: Sequence[Operation], final_reads: FinalReads) -> list[Operation]:
     """Returns the successful reads in the closing phase of the final reads."""
-    late = between(operations, final_reads.last_part_ns, 2**63)
+    late = select_started_between(operations, final_reads.last_part_ns, 2**63)
     return [op for op in late if op.outcome == "ok" and not op.is_write]
 
 
@@ -76,7 +76,7 @@ def explain_rejected_reads(operations: Sequence[Operation], notes: Notes) -> str
     if notes.final_reads is None or last_answers(operations, notes.final_reads):
         return ""
     locations = {assertion.error: assertion.place for _, assertion in notes.assertions}
-    for operation in between(operations, notes.final_reads.last_part_ns, 2**63):
+    for operation in select_started_between(operations, notes.final_reads.last_part_ns, 2**63):
         if operation.error and (location := locations.get(operation.error)):
             return f"the assert at {location} stopped the final reads, so a loss could not have shown"
     return ""

@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from faultlab.checker.logs import Logs, Violation
+from faultlab.checker.logs import LogHistory, LogViolation
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
 from faultlab.intervals import Intervals
@@ -33,10 +33,10 @@ def contents_of(
     operations: Sequence[Operation], final_reads: FinalReads | None, moments: Mapping[str, Moment]
 ) -> Contents:
     """Compares the polls of a `log` workload with its sends."""
-    logs = Logs(operations)
-    by_check: defaultdict[str, list[Violation]] = defaultdict(list)
+    logs = LogHistory(operations)
+    by_check: defaultdict[str, list[LogViolation]] = defaultdict(list)
     refuted = None
-    for violation in (*logs.misplaced(), *logs.out_of_order()):
+    for violation in (*logs.find_misplaced(), *logs.find_out_of_order()):
         if violation.kind == "refused":
             refuted = refuted or violation.operations[0]
         else:

@@ -9,7 +9,7 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from faultlab.checker.sets import unexpected_values
+from faultlab.checker.sets import find_unexpected_values
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
 from faultlab.intervals import Intervals
@@ -23,7 +23,7 @@ _MOMENT_NS: Final = 250_000_000
 
 
 def _taken(dequeue: Operation) -> Intervals:
-    return Intervals.of(() if dequeue.result is None else (dequeue.result,))
+    return Intervals.from_values(() if dequeue.result is None else (dequeue.result,))
 
 
 def contents_of(
@@ -46,7 +46,7 @@ def contents_of(
             delivered_ns[operation.result] = operation.start
 
     violations: dict[str, Found] = {}
-    unexpected = [dequeue for dequeue, _ in unexpected_values(operations, "enqueue", _taken)]
+    unexpected = [dequeue for dequeue, _ in find_unexpected_values(operations, "enqueue", _taken)]
     if invented := [dequeue for dequeue in unexpected if dequeue.result not in refused]:
         message = f"{_said(invented[0])}, which no client had enqueued"
         violations[UNEXPECTED] = Found(len({dequeue.result for dequeue in invented}), message, (invented[0],))

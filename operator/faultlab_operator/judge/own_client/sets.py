@@ -13,10 +13,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from faultlab.checker.sets import unexpected_values
+from faultlab.checker.sets import find_unexpected_values
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
-from faultlab.history.table import between
+from faultlab.history.table import select_started_between
 from faultlab.intervals import Intervals
 from faultlab_operator.common.formatting import seconds
 from faultlab_operator.judge.lost_writes import Moment, Staleness, summary_of_staleness
@@ -102,13 +102,13 @@ def contents_of(
     scan = _Scan(final_reads)
     unexpected, first_unexpected = Intervals(), None
     refuted = Intervals()
-    for read, values in unexpected_values(scan.watching(operations), "add", _values):
+    for read, values in find_unexpected_values(scan.watching(operations), "add", _values):
         refuted |= values & scan.refused
         if invented := values - scan.refused:
             unexpected |= invented
             first_unexpected = first_unexpected or (read, next(iter(invented)))
     ending, missing = _ending(operations, scan, final_reads)
-    missed = Intervals.of(chain.from_iterable(values for _, values in scan.stale))
+    missed = Intervals.from_values(chain.from_iterable(values for _, values in scan.stale))
     adds = _adds(operations, missing | missed | refuted, scan.spans)
     latest_kept_ns = _latest_kept_ns(operations, missing)
     ending = ending._replace(missing=[adds[value] for value in missing], latest_kept_ns=latest_kept_ns)
@@ -189,7 +189,7 @@ def _adds(
     blocks = {value // _BLOCK for value in wanted}
     adds: dict[int, Operation] = {}
     for first_ns, last_ns in Intervals(sorted(tuple(spans[block]) for block in blocks)).ranges():
-        for operation in between(operations, first_ns, last_ns + 1):
+        for operation in select_started_between(operations, first_ns, last_ns + 1):
             if operation.f == "add" and operation.value in wanted:
                 adds[operation.value] = operation
     return adds

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
-from faultlab.history.table import between
+from faultlab.history.table import select_started_between
 from faultlab_operator.judge.lost_writes import Kept, Moment, check_durability
 from faultlab_operator.judge.lost_writes.key_types import end_of, keys_of
 from faultlab_operator.judge.own_client import logs, queues, sets
@@ -36,7 +36,7 @@ def contents_of(
 def _compare_members(kept: Kept, operations: Sequence[Operation], final_reads: FinalReads) -> Kept:
     """Accounts for the writes to registers or lists that only some members show in the end."""
     reads_by_member: defaultdict[str, list[Operation]] = defaultdict(list)
-    for read in between(operations, final_reads.began_ns, 2**63):
+    for read in select_started_between(operations, final_reads.began_ns, 2**63):
         if read.outcome == "ok" and not read.is_write:
             reads_by_member[str(read.last_member)].append(read)
     surviving = _collect_read_values(last_answers(operations, final_reads))

@@ -8,7 +8,7 @@ from typing import Final, Literal, NamedTuple
 from faultlab.contract.http_calls import CallsRecord
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
-from faultlab.history.table import between
+from faultlab.history.table import select_started_between
 from faultlab_operator.common.formatting import counted
 from faultlab_operator.common.times import wall_ns
 from faultlab_operator.judge.availability import Window
@@ -105,7 +105,9 @@ def usage(calls: CallsRecord, run: RecordedRun, windows: Sequence[Window]) -> Us
         if last.gaps > first.gaps or calls.lost:
             raise Unmeasurable("some calls were not counted, because they did not pass through a relay")
         called += last.calls - first.calls
-        requested += sum(1 for _ in between(run.operations, first.time_ns - zero_ns, last.time_ns - zero_ns))
+        requested += sum(
+            1 for _ in select_started_between(run.operations, first.time_ns - zero_ns, last.time_ns - zero_ns)
+        )
     return Usage(called, requested)
 
 

@@ -378,22 +378,22 @@ class SteadyState:
         )
 
 
-def undecided_recovery(name: str, found: Recovery, expected: str) -> CheckRecord:
+def undecided_recovery(name: str, result: Recovery, expected: str) -> CheckRecord:
     """Returns the result for a recovery that is late only because an endpoint is rarely used, or silent."""
     silent = "that may be the doing of the Locust file, which reported no failure"
-    excuse = "too few requests failed to be sure" if found.is_open else silent
-    return CheckRecord(name, "unknown", 0, 0.0, f"{describe_recovery(found)}; {expected}; but {excuse}")
+    excuse = "too few requests failed to be sure" if result.is_open else silent
+    return CheckRecord(name, "unknown", 0, 0.0, f"{describe_recovery(result)}; {expected}; but {excuse}")
 
 
-def describe_recovery(found: Recovery) -> str:
+def describe_recovery(result: Recovery) -> str:
     """Describes the time after a heal in a clause, with what was wrong in it."""
-    if not found.symptom:
-        return _recovery_time(found)
-    return f"{_recovery_time(found)}{'; until then' if found.lasted else ':'} {found.symptom}"
+    if not result.symptom:
+        return _recovery_time(result)
+    return f"{_recovery_time(result)}{'; until then' if result.lasted else ':'} {result.symptom}"
 
 
-def _recovery_time(found: Recovery) -> str:
-    if not found.symptom:
+def _recovery_time(result: Recovery) -> str:
+    if not result.symptom:
         return "the service was back to normal as soon as the fault ended"
-    state = "was back to normal" if found.lasted else "had not recovered"
-    return f"the service {state} {duration(found.after_ns)} after the fault ended"
+    state = "was back to normal" if result.lasted else "had not recovered"
+    return f"the service {state} {duration(result.after_ns)} after the fault ended"

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from faultlab.contract.connections import CONNECTIONS, PATIENCE_MS, Attempts, ConnectionsReport
+from faultlab.contract.connections import CONNECT_TIMEOUT_MS, CONNECTIONS, Attempts, ConnectionsReport
 from faultlab.contract.run import ConnectionFigures, TableRecord
 from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
@@ -115,7 +115,7 @@ class NewConnections:
 
     def _classified(self, alike: Attempts) -> Iterator[Attempt]:
         # An attempt that was cut short by the end of the load may still have opened in time.
-        is_late = alike.waited_ms >= min(self._timeout_ms, PATIENCE_MS)
+        is_late = alike.waited_ms >= min(self._timeout_ms, CONNECT_TIMEOUT_MS)
         if alike.outcome == "unanswered" and not is_late:
             return
         problem, kind = _PROBLEMS.get("unanswered" if is_late else alike.outcome, ("", ""))

@@ -10,8 +10,8 @@ from typing import Final, NamedTuple
 from faultlab.contract.timeouts import DEFAULT_TIMEOUT_MS, Timeouts, route_of
 from faultlab.contract.users import USER_STOPPED
 from faultlab.history.events import Event, EventType
-from faultlab.history.operations import REQUEST, UNEQUAL, Operation, Outcome
-from faultlab.history.table import between, once_per_run
+from faultlab.history.operations import CAS_MISMATCH, REQUEST, Operation, Outcome
+from faultlab.history.table import once_per_run, select_started_between
 from faultlab_operator.common.formatting import duration
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
@@ -178,7 +178,7 @@ class Requests:
         return self._own_timeout(operation.key or "") if self.timeouts.endpoints_ms else self._usual
 
     def _between(self, start_ns: int, end_ns: int) -> Iterable[Operation]:
-        operations = between(self._operations, start_ns, end_ns)
+        operations = select_started_between(self._operations, start_ns, end_ns)
         return (op for op in operations if _asks_for(op, self._endpoint)) if self._endpoint else operations
 
     def _open_between(self, start_ns: int, end_ns: int) -> Iterator[Operation]:
@@ -271,7 +271,7 @@ def _end_of(operation: Operation, period: Period) -> tuple[int, bool]:
 
 def _kind_of(operation: Operation) -> str:
     """Returns one of `FAILURE_KINDS`, or an empty string for a success."""
-    if operation.outcome == "ok" or operation.error == UNEQUAL:
+    if operation.outcome == "ok" or operation.error == CAS_MISMATCH:
         return ""
     kind = (operation.error or "").partition(":")[0]
     if kind in KINDS:

@@ -8,7 +8,7 @@ import msgspec
 from faultlab.contract.load import LoadChange
 from faultlab.contract.locustfile.left_behind import describe_miss
 from faultlab.contract.run import ExceptionRecord, TableRecord, UserCounts
-from faultlab.contract.users import USERS, Raised, UsersReport, describe_exception
+from faultlab.contract.users import USERS, ExceptionTally, UsersReport, describe_exception
 from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
 from faultlab_operator.common.formatting import counted, seconds, times
@@ -83,7 +83,7 @@ class Users:
 
     def doubts(self) -> list[Reason]:
         """Returns the reasons why the run cannot pass. A bound that its requests broke is still broken."""
-        suspects: list[Raised] = []
+        suspects: list[ExceptionTally] = []
         for raised in self._report.exceptions:
             # A task that always raises never gets to its later requests.
             always = raised.after != "failure" and self._never_ends(raised)
@@ -121,12 +121,12 @@ class Users:
         heads = ("where", "exception", "count", "first at", "first message")
         return (TableRecord("Exceptions in the Locust file", heads, rows),) if rows else ()
 
-    def _breaks_load(self, raised: Raised) -> bool:
+    def _breaks_load(self, raised: ExceptionTally) -> bool:
         """Returns whether the exception came before the first fault, and killed a user or is a bug."""
         is_early = not self._timeline.end_ns or raised.first_ns < self._timeline.onset_ns
         return is_early and not raised.at_end and (bool(raised.deaths) or self._is_bug(raised))
 
-    def _is_bug(self, raised: Raised) -> bool:
+    def _is_bug(self, raised: ExceptionTally) -> bool:
         """Returns whether no response of the service led to the exception.
 
         One that was raised only during the start-up is excused, since a task may still lack what others
@@ -136,10 +136,10 @@ class Users:
             return False
         return not raised.task or self._never_ends(raised) or raised.last_ns > self._timeline.start_ns
 
-    def _never_ends(self, raised: Raised) -> bool:
+    def _never_ends(self, raised: ExceptionTally) -> bool:
         return bool(raised.task) and raised.task not in self._report.completed_tasks
 
-    def _most_frequent(self, exceptions: Sequence[Raised]) -> list[str]:
+    def _most_frequent(self, exceptions: Sequence[ExceptionTally]) -> list[str]:
         """Describes the few exceptions that were raised most often."""
         return [self._describe(raised) for raised in _by_line(exceptions)[:MOST_TOLD]]
 
@@ -230,9 +230,9 @@ def report_in(run: RecordedRun) -> UsersReport:
     return UsersReport()
 
 
-def _by_line(exceptions: Sequence[Raised]) -> tuple[ExceptionRecord, ...]:
+def _by_line(exceptions: Sequence[ExceptionTally]) -> tuple[ExceptionRecord, ...]:
     """Returns one record for each exception type and source line, the most frequent first."""
-    groups: dict[tuple[str, str, int | None], list[Raised]] = {}
+    groups: dict[tuple[str, str, int | None], list[ExceptionTally]] = {}
     for raised in sorted(exceptions, key=lambda raised: raised.first_ns):
         groups.setdefault((raised.type, raised.file, raised.line), []).append(raised)
     records: list[ExceptionRecord] = []

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Container, Iterator, Sequence
 
 from faultlab.history.operations import Operation
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import counted, duration, names, seconds
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.leadership import LeadershipPeriod
@@ -50,7 +50,7 @@ def describe_lost_ending(operations: Sequence[Operation], lasting: Sequence[Oper
 
     `useful_operations` are the operations without the lost writes.
     """
-    acknowledged, survived = totals(operations).acknowledged, totals(lasting).acknowledged
+    acknowledged, survived = compute_totals(operations).acknowledged, compute_totals(lasting).acknowledged
     if survived and acknowledged[-1] - survived[-1] >= NS_PER_S:
         length, since = duration(acknowledged[-1] - survived[-1]), seconds(survived[-1])
         yield f"None of the writes acknowledged in the last {length}, after {since}, survived."

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import Operation
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import duration, names, was
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window, invoked_within, longest_write_gap
@@ -90,7 +90,7 @@ def narrate(
     record = run.record
     if record.load_started_at is None or not run.operations:
         return Story()
-    end_ns = totals(run.operations).end_ns
+    end_ns = compute_totals(run.operations).end_ns
     chapters = list(_chapters(run, lasting, end_ns))
     stale = list(describe_stale_reads(run.staleness, run.gone))
     lost, aftermath = _losses(run, lasting, losses)

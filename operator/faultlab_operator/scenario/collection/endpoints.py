@@ -12,7 +12,7 @@ from faultlab_operator.runs.pod_records import EndpointsChange, EndpointsRecord
 
 SERVICE_LABEL: Final = "kubernetes.io/service-name"
 INTERVAL_S: Final = 0.25
-LONGEST_GAP_NS: Final = 3 * NS_PER_S
+MAX_GAP_NS: Final = 3 * NS_PER_S
 """Between readings that are further apart, a pod may have left and come back unseen."""
 MOST_CHANGES: Final = 20_000
 """The recording ends after this many changes."""
@@ -32,7 +32,7 @@ class EndpointsLog:
         """Adds a reading of the Service's EndpointSlices. `time_ns` is the wall time."""
         if len(self._changes) >= MOST_CHANGES:
             return
-        if self._changes and time_ns - self._read_ns > LONGEST_GAP_NS:
+        if self._changes and time_ns - self._read_ns > MAX_GAP_NS:
             self._changes.append(EndpointsChange(self._read_ns, None))
         ready, draining = _endpoints_in(slices)
         last = self._changes[-1] if self._changes else None

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from faultlab.contract.own_client import LOG_FILE
-from faultlab.contract.spreadsheets import without_formulas
+from faultlab.contract.spreadsheets import neutralize_formulas
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.members.loads import LoadsHub
 from faultlab_operator.runs.record import LOCUST_FILES, replace_file
@@ -48,7 +48,7 @@ async def keep_locust_files(
             body = await loads.fetch_page(namespace, name, path, longest=LONGEST)
             content = alone(body) if file.endswith(".html") else body
             if file.endswith(".csv"):
-                content = await asyncio.to_thread(without_formulas, body)
+                content = await asyncio.to_thread(neutralize_formulas, body)
             await asyncio.to_thread(replace_file, directory / file, content)
         except (MemberUnreachable, OSError) as error:
             log.info("the run goes without %s: %s", file, error)

@@ -9,7 +9,7 @@ from datetime import timedelta
 from typing import Final
 
 from faultlab.contract.facts.common import LoadAdjustment
-from faultlab.contract.locustfile.settings import describe_set_aside
+from faultlab.contract.locustfile.settings import describe_ignored_settings
 from faultlab.contract.member import Weight
 from faultlab.contract.replacement import Replacement
 from faultlab.contract.run import FaultRecord, RunEvent
@@ -117,7 +117,7 @@ def _record_load(recorder: Recorder, scenario: Scenario, load: LoadSeen, now: st
         recorder.add_once("load", "Waiting", load.complaint, now, subject=scenario.metadata.name)
     if status is not None and status.set_aside:
         recorder.add_once(
-            "load", "SettingsSetAside", describe_set_aside(status.set_aside), now, subject=status.name
+            "load", "SettingsSetAside", describe_ignored_settings(status.set_aside), now, subject=status.name
         )
     if load.failed:
         recorder.add_once("load", "LoadFailed", load.failed, now, subject=scenario.metadata.name)

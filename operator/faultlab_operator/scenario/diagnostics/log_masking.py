@@ -8,7 +8,7 @@ from functools import cache
 from typing import Final
 
 from faultlab.command_passwords import find_in_arguments
-from faultlab.masking import PLACEHOLDER, Finder, Masker, split_secret
+from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, split_secret
 from faultlab_operator.common.containers import containers_of
 from faultlab_operator.common.masking import Secrets
 from faultlab_operator.core.cache import Object
@@ -57,7 +57,7 @@ async def fetch_load_secrets(kube: KubeClient, load_pod: Object) -> list[str]:
 
 def build_mask(secrets: Secrets, pods: Iterable[Object], load_secrets: Iterable[str]) -> Callable[[str], str]:
     """Returns a function that masks the secrets of the Scenario, of the pods' specs and of the load."""
-    finder = Finder()
+    finder = SecretFinder()
     for value in load_secrets:
         for part in split_secret(value):
             finder.hide(part)

@@ -24,7 +24,7 @@ from faultlab_operator.scenario.steady.spec import AbortWhen
 from faultlab_operator.scenario.steady.timeouts import awaits_first_answers, timeouts_of
 from faultlab_operator.scenario.world import Observation
 
-MEASURED_S: Final = 2.5
+MIN_MEASURED_S: Final = 2.5
 """A load that has just changed says too little."""
 FEWEST_ERRORS: Final = 3
 """At a few requests a second, one or two errors are a large share."""
@@ -45,11 +45,13 @@ def abort_reason(spec: ScenarioSpec, seen: Observation) -> str:
 
 def _condition_met(limits: AbortWhen | None, status: LoadStatus | None, timeout_ms: float) -> str:
     pace = None if status is None or status.phase != "running" else status.pace
-    if limits is None or status is None or pace is None or pace.seconds < MEASURED_S:
+    if limits is None or status is None or pace is None or pace.seconds < MIN_MEASURED_S:
         return ""
     last = f"in the last {pace.seconds:.0f} s"
     if not pace.operations_per_second:
-        hangs = status.longest_wait_ms >= max(1000 * MEASURED_S, limits.p99.ms if limits.p99 else timeout_ms)
+        hangs = status.longest_wait_ms >= max(
+            1000 * MIN_MEASURED_S, limits.p99.ms if limits.p99 else timeout_ms
+        )
         return f"requests hung and none was answered {last}" if hangs else ""
     share = pace.errors_per_second / pace.operations_per_second
     errors = round(pace.errors_per_second * pace.seconds)

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple, TypeAlias, TypeVar
 
-from faultlab.contract.byzantine import safe_quorum, tolerated
+from faultlab.contract.byzantine import max_faulty, safe_quorum
 from faultlab.contract.facts import Facts, with_facts
 from faultlab.contract.facts.byzantine import Acceptance, Decision, ProvenLie
 from faultlab.contract.lesson import Damage, Figure
@@ -113,7 +113,7 @@ def _tolerated(settings: Mapping[str, int]) -> int:
     """
     members = _size(settings)
     shared = 2 * int(settings.get("quorum") or safe_quorum(members)) - members
-    return max(0, min(tolerated(members), shared - 1))
+    return max(0, min(max_faulty(members), shared - 1))
 
 
 def _figures(run: SystemRun, liars: Sequence[str]) -> tuple[Figure, ...]:
@@ -155,7 +155,7 @@ def _why_it_forked(
             "voted for both values; an honest member in both would have prevented the fork."
         )
     members = _size(settings)
-    if len(liars) > tolerated(members):
+    if len(liars) > max_faulty(members):
         yield "More members lied than a group of this size tolerates."
     if (settings.get("quorum") or members) < safe_quorum(members):
         yield "The quorum was too small: a majority is enough against crashes, but not against lies."
@@ -202,7 +202,7 @@ def _sizes(settings: Mapping[str, int], liars: int) -> TableRecord:
     members = _size(settings)
     safe = safe_quorum(members)
     rows = (
-        ("liars", str(liars), f"at most {tolerated(members)}"),
+        ("liars", str(liars), f"at most {max_faulty(members)}"),
         ("quorum", str(settings.get("quorum") or safe), f"at least {safe}"),
     )
     return TableRecord(f"What {members} members need to be safe", ("", "this run", "safe"), rows)

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 from functools import partial
 from typing import Any, Final
 
-from faultlab.contract.byzantine import tolerated
+from faultlab.contract.byzantine import max_faulty
 from faultlab_operator.common.formatting import names
 from faultlab_operator.systems.contract import LieEvidence, Statuses
 
@@ -16,7 +16,7 @@ def _shown_by_others(field: str, liars: Collection[str], statuses: Statuses) -> 
 
 
 def _signed_twice(
-    lie: str, what: str, liar: str, liars: Collection[str], _members: int, statuses: Statuses
+    lie: str, description: str, liar: str, liars: Collection[str], _members: int, statuses: Statuses
 ) -> str | None:
     """Returns a sentence if an honest member holds two conflicting messages that the liar signed, else None.
 
@@ -24,7 +24,7 @@ def _signed_twice(
     """
     for witness, evidence in _shown_by_others("evidence", liars, statuses).items():
         if lie in evidence.get(liar, {}):
-            return f"{witness} holds two messages that {liar} signed, {what}"
+            return f"{witness} holds two messages that {liar} signed, {description}"
     return None
 
 
@@ -34,7 +34,7 @@ def _outvoted(liar: str, liars: Collection[str], members: int, statuses: Statuse
     answers = _shown_by_others("answer", liars, statuses)
     for answer in answers.values():
         agreeing = [name for name, other_answer in answers.items() if other_answer == answer]
-        if liar_answer and liar_answer != answer and len(agreeing) > tolerated(members):
+        if liar_answer and liar_answer != answer and len(agreeing) > max_faulty(members):
             return f"{names(agreeing)} gave clients the same value, and {liar} gave another"
     return None
 
@@ -44,7 +44,7 @@ def _suspected(liar: str, liars: Collection[str], members: int, statuses: Status
     suspecting = [
         name for name, suspects in _shown_by_others("suspects", liars, statuses).items() if liar in suspects
     ]
-    if len(suspecting) < min(tolerated(members) + 1, members - len(liars)):
+    if len(suspecting) < min(max_faulty(members) + 1, members - len(liars)):
         return None
     return f"{names(suspecting)} heard nothing from {liar}, which is a suspicion and no proof of a lie"
 

@@ -6,7 +6,7 @@ from typing import Any, Final
 import aiohttp
 import msgspec
 
-from faultlab.contract.addresses import host_port, url_host
+from faultlab.contract.addresses import format_host_port, url_host
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 from faultlab_operator.systems.existing.tls import Trust, connect_options
@@ -50,16 +50,16 @@ class Etcd:
 
     async def fetch_status(self, name: str, address: str) -> ServerStatus:
         """Fetches the member's status. Raises Unsuitable, OSError, aiohttp.ClientError."""
-        return read(self._at(name, address), await self._ask(name, address, "maintenance/status", {}))
+        return read(self._at(name, address), await self._call(name, address, "maintenance/status", {}))
 
     async def check_login(self, name: str, address: str) -> None:
         """Checks that clients can read, because before 3.6 the status needs no login.
 
         Raises Unsuitable, OSError, aiohttp.ClientError.
         """
-        await self._ask(name, address, "kv/range", {"key": _ASKED_FOR, "serializable": True})
+        await self._call(name, address, "kv/range", {"key": _ASKED_FOR, "serializable": True})
 
-    async def _ask(self, name: str, address: str, what: str, body: dict[str, Any]) -> dict[str, Any]:
+    async def _call(self, name: str, address: str, what: str, body: dict[str, Any]) -> dict[str, Any]:
         """Calls a gateway endpoint and returns its response, logging in first if the server demands it.
 
         Raises Unsuitable for any status but 200.
@@ -108,24 +108,24 @@ class Etcd:
             return response.status, reply if isinstance(reply, dict) else {}
 
     def _at(self, name: str, address: str) -> str:
-        return f"{name} at {host_port(address, self._port)}"
+        return f"{name} at {format_host_port(address, self._port)}"
 
 
-def read(at: str, answer: dict[str, Any]) -> ServerStatus:
+def read(at: str, reply: dict[str, Any]) -> ServerStatus:
     """Parses the response to `maintenance/status`. `at` names the server in messages. Raises Unsuitable."""
     try:
-        member_id, leader = answer["header"]["member_id"], answer.get("leader", "0")
+        member_id, leader = reply["header"]["member_id"], reply.get("leader", "0")
         leads = member_id == leader
-        follower_role = "learner" if answer.get("isLearner") else "follower"
+        follower_role = "learner" if reply.get("isLearner") else "follower"
         return ServerStatus(
             program="etcd",
-            version=answer["version"],
+            version=reply["version"],
             role="leader" if leads else follower_role,
             leads=leads,
             group="" if leader == "0" else leader,
-            ready=leader != "0" and not answer.get("errors"),
-            applied_index=int(answer.get("raftAppliedIndex", 0)),
-            term=int(answer["raftTerm"]),
+            ready=leader != "0" and not reply.get("errors"),
+            applied_index=int(reply.get("raftAppliedIndex", 0)),
+            term=int(reply["raftTerm"]),
         )
     except (KeyError, TypeError, ValueError) as error:
         raise Unsuitable("NotSpoken", f"{at} does not give its status as etcd does: {error!r}") from error
@@ -139,5 +139,5 @@ async def beginning(response: aiohttp.ClientResponse, longest: int) -> bytes:
     return raw
 
 
-def _error_message(answer: dict[str, Any], *parts: str) -> bool:
-    return any(fragment in str(answer.get("message") or answer.get("error")) for fragment in parts)
+def _error_message(reply: dict[str, Any], *parts: str) -> bool:
+    return any(fragment in str(reply.get("message") or reply.get("error")) for fragment in parts)

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.common import ShardElection
 from faultlab.contract.run import RunEvent
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import duration
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 
@@ -85,7 +85,7 @@ def _slowest(run: SystemRun, found: Sequence[_Failover]) -> tuple[float | None, 
     """
     if not found:
         return None, "no fault hit the primary of a shard"
-    writes = totals(run.operations).by_member
+    writes = compute_totals(run.operations).by_member
     durations: list[tuple[float, str]] = []
     for failover in found:
         if failover.new is None:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import aiohttp
 
-from faultlab.contract.addresses import host_port
+from faultlab.contract.addresses import format_host_port
 from faultlab.contract.member import MemberStatus
 from faultlab_operator.systems.existing import redis, tls
 from faultlab_operator.systems.existing.etcd import Etcd
@@ -44,8 +44,8 @@ class ExternalStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
             return super().positions()
         return {self.part: self.applied_index or 0} if self.part else {}
 
-    def news(self) -> tuple[object, ...]:
-        return *super().news(), self.part, self.shards
+    def urgent_fields(self) -> tuple[object, ...]:
+        return *super().urgent_fields(), self.part, self.shards
 
     @property
     def software(self) -> str:
@@ -98,7 +98,7 @@ class StatusPoller:
         except (OSError, TimeoutError, aiohttp.ClientError) as error:
             if self._trust is not None and self.spec.speaks != "postgres":
                 port = self.spec.client_port
-                at = f"{pod.name} at {host_port(pod.address, port)}"
+                at = f"{pod.name} at {format_host_port(pod.address, port)}"
                 await tls.check_refusal(at, self._trust, pod.address, port)
             raise Unsuitable("NoAnswer", self._nobody(pod, error)) from error
 
@@ -108,7 +108,7 @@ class StatusPoller:
             await check_port(self._http, self.spec.speaks, name, address, port)
         elif not await answers_as_tls(address, port):
             (await asyncio.open_connection(address, port))[1].close()  # Raises if nobody listens at all.
-            raise tls.not_offered(f"{name} at {host_port(address, port)}")
+            raise tls.not_offered(f"{name} at {format_host_port(address, port)}")
 
     async def fetch_status(self, name: str, address: str) -> MemberStatus:
         """Polls the member's current status. Raises MemberUnreachable, OSError."""
@@ -147,7 +147,7 @@ class StatusPoller:
                 return await self._postgres.fetch_status(name, address)
             return await redis.fetch_status(name, address, self.spec.client_port, self._login, self._trust)
         except (OSError, aiohttp.ClientError) as error:
-            at = f"{name} at {host_port(address, self.spec.client_port)}"
+            at = f"{name} at {format_host_port(address, self.spec.client_port)}"
             if problem := tls.problem_of(at, self._trust, error):
                 raise problem from error
             if not isinstance(error, aiohttp.ClientError):
@@ -167,7 +167,7 @@ class StatusPoller:
     def _nobody(self, pod: ExternalPod, error: Exception) -> str:
         assert pod.address is not None
         port = self.spec.client_port
-        message = f"{pod.name}: nobody answers at {host_port(pod.address, port)} ({_why(error)})"
+        message = f"{pod.name}: nobody answers at {format_host_port(pod.address, port)} ({_why(error)})"
         if pod.problem:
             return pod.problem
         if not pod.ready:

@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 
 import psycopg
 
-from faultlab.contract.addresses import host_port
+from faultlab.contract.addresses import format_host_port
 from faultlab.linux_calls import memfd_create
 from faultlab_operator.systems.existing import tls
 from faultlab_operator.systems.existing.problem import Unsuitable
@@ -102,7 +102,7 @@ class Postgres:
             async with self._turns[name]:
                 return self.read(await self._ask(address))
         except psycopg.Error as error:
-            raise self._problem(f"{name} at {host_port(address, self._port)}", error) from error
+            raise self._problem(f"{name} at {format_host_port(address, self._port)}", error) from error
 
     def read(self, answer: Answer) -> ServerStatus:
         """Converts a row to a status.

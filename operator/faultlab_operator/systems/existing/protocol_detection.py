@@ -9,7 +9,7 @@ from typing import Final, Literal
 
 import aiohttp
 
-from faultlab.contract.addresses import host_port, url_host
+from faultlab.contract.addresses import format_host_port, url_host
 from faultlab_operator.systems.existing.etcd import beginning
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ClientProtocol
@@ -42,7 +42,7 @@ async def check_port(
     if detected != speaks:
         reason = "TLS" if detected == "tls" else "NotSpoken"
         advice = _ADVICE[detected].format(speaks=speaks)
-        raise Unsuitable(reason, f"{name}: port {host_port(address, port)} {advice}")
+        raise Unsuitable(reason, f"{name}: port {format_host_port(address, port)} {advice}")
 
 
 async def recognise(http: aiohttp.ClientSession, address: str, port: int) -> Found:

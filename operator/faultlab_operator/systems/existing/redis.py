@@ -6,7 +6,7 @@ replica copies from its primary and replaces when it is promoted.
 
 from typing import Final
 
-from faultlab.contract.addresses import host_port
+from faultlab.contract.addresses import format_host_port
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.redis_cluster import in_cluster
 from faultlab_operator.systems.existing.resp import InvalidReply, ask
@@ -45,7 +45,7 @@ async def fetch_status(
     name: str, address: str, port: int, login: Login | None, trust: Trust | None = None
 ) -> ServerStatus:
     """Queries a Redis server's role, and its shard if it is in a cluster. Raises Unsuitable or OSError."""
-    at = f"{name} at {host_port(address, port)}"
+    at = f"{name} at {format_host_port(address, port)}"
 
     async def send(*commands: tuple[str, ...]) -> list[str]:
         auth_commands = [] if login is None else [("AUTH", *login)]

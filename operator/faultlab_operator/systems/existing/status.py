@@ -5,7 +5,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from faultlab.contract.own_client import SPEAKS
-from faultlab.contract.run import MemberView, who_leads
+from faultlab.contract.run import MemberView, find_leader
 from faultlab_operator.children.status_types import Announcement, ConditionValue
 from faultlab_operator.core.clock import parse_rfc3339, rfc3339
 from faultlab_operator.kube.conditions import set_condition
@@ -71,7 +71,7 @@ def observed(
     members = [_member(pod, views.get(pod.name)) for pod in pods]
     statuses = [view.status for view in views.values() if isinstance(view.status, ExternalStatus)]
     shards = max((status.shards for status in statuses if status.shards is not None), default=None)
-    leader = who_leads(views) if shards is None else None
+    leader = find_leader(views) if shards is None else None
     ready = _serve(members, leader) if shards is None else _serve_shards(members, shards)
     if system.spec.speaks == SPEAKS and all(member.ready for member in members):
         # Only a load can tell who leads, and it waits for this condition.

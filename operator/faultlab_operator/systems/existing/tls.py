@@ -40,10 +40,10 @@ def wrong_name(at: str, trust: Trust) -> Unsuitable:
     )
 
 
-def untrusted(at: str, why: str) -> Unsuitable:
+def untrusted(at: str, reason: str) -> Unsuitable:
     return Unsuitable(
         "CertificateUntrusted",
-        f"{at} has a certificate that fails verification ({why}): it must be unexpired, and signed by the CA "
+        f"{at} has a certificate that fails verification ({reason}): it must be unexpired, and signed by the CA "
         "in spec.tls.caSecret",
     )
 

@@ -162,8 +162,13 @@ def _two_holders(events: Sequence[Event], judge: Judge) -> CheckRecord | None:
     )
 
 
-def _as_evidence(hold: Hold) -> dict[str, Any]:
-    return {"hold": hold.name, "startNs": hold.from_ns, "endNs": hold.until_ns, "expired": hold.expired}
+def _as_evidence(tenure: Hold) -> dict[str, Any]:
+    return {
+        "hold": tenure.name,
+        "startNs": tenure.from_ns,
+        "endNs": tenure.until_ns,
+        "expired": tenure.expired,
+    }
 
 
 def late_writes_refused(history: Sequence[Event], _judge: Judge) -> CheckRecord:

@@ -6,7 +6,7 @@ import msgspec
 
 from faultlab.contract.facts import HasFacts, facts_of
 from faultlab.contract.facts.locks import TwoHolders
-from faultlab.contract.locks import OVERLAP_ENDED, owner_of
+from faultlab.contract.locks import OVERLAP_ENDED, parse_tenure_owner
 from faultlab.contract.observatory import Clash, Hold, Mark
 from faultlab.history.events import Event
 from faultlab_operator.common.times import NS_PER_MS
@@ -17,7 +17,10 @@ def clash_of(event: HasFacts) -> Clash | None:
     facts = facts_of(event, TwoHolders)
     if facts is None:
         return None
-    holders = Hold(facts.lock, *owner_of(facts.inside)), Hold(facts.lock, *owner_of(facts.entered))
+    holders = (
+        Hold(facts.lock, *parse_tenure_owner(facts.inside)),
+        Hold(facts.lock, *parse_tenure_owner(facts.entered)),
+    )
     return Clash(f"{facts.lock} {facts.entered} {facts.inside}", facts.lock, holders)
 
 

@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-from faultlab.contract.locks import CONTENTS, Contents, Kept
+from faultlab.contract.locks import CONTENTS, Contents, GuardedRegister
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
@@ -74,7 +74,7 @@ def _last_read(history: Sequence[Event]) -> tuple[int, Contents] | None:
     return last_read
 
 
-def _difference(kept: Kept, writes: dict[str, Operation], place: int, read_ns: int) -> str | None:
+def _difference(kept: GuardedRegister, writes: dict[str, Operation], place: int, read_ns: int) -> str | None:
     """Returns how a register differs from the replies that its writers got, or None if it does not.
 
     `reply_index` is the register's index in the reply to a write, and `read_ns` is when the final read began.
@@ -86,7 +86,7 @@ def _difference(kept: Kept, writes: dict[str, Operation], place: int, read_ns: i
     return _wrong_write(kept, writes, place) or _missing_write(kept, writes, place, read_ns)
 
 
-def _wrong_write(kept: Kept, writes: dict[str, Operation], place: int) -> str | None:
+def _wrong_write(kept: GuardedRegister, writes: dict[str, Operation], place: int) -> str | None:
     """Describes the first write in the ledger that was never sent, was refused or is out of order."""
     latest_ns, latest_tenure = 0, ""
     for tenure in kept.ledger:
@@ -102,7 +102,9 @@ def _wrong_write(kept: Kept, writes: dict[str, Operation], place: int) -> str | 
     return None
 
 
-def _missing_write(kept: Kept, writes: dict[str, Operation], place: int, read_ns: int) -> str | None:
+def _missing_write(
+    kept: GuardedRegister, writes: dict[str, Operation], place: int, read_ns: int
+) -> str | None:
     """Describes the first write that was acknowledged before the final read and is not in the ledger."""
     since_ns = 0
     if kept.writes > len(kept.ledger):

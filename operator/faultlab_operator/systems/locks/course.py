@@ -14,8 +14,8 @@ from faultlab_operator.systems.course import FinishedRun, Moment, Teaching
 from faultlab_operator.systems.locks import course_leases
 from faultlab_operator.systems.locks.course_pause import (
     APART_NS,
+    find_member,
     is_accepted,
-    member_named,
     pause_of,
     write_of,
 )
@@ -29,7 +29,7 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
         "lock_wait_s": round(max((wait.length_ns for wait in waits), default=0) / NS_PER_S, 2)
     }
     if pause := pause_of(run):
-        until_ns = pause.hold.until_ns or pause.fault.end_ns
+        until_ns = pause.tenure.until_ns or pause.fault.end_ns
         late = [pause.write] if pause.write and pause.others else []
         facts |= {
             "holder_paused_s": round((pause.fault.end_ns - pause.fault.start_ns) / NS_PER_S, 2),
@@ -61,24 +61,24 @@ def _moments(run: FinishedRun) -> Iterator[Moment]:
             more = times(len(others) - 1)
             yield Moment(last.from_ns, f"{last.pod} has released the lock and taken it again {more}.")
     else:
-        waiting = member_named(run, CLIENTS)
+        waiting = find_member(run, CLIENTS)
         yield Moment(fault.end_ns - APART_NS, f"{waiting} has been asking for the lock, and has not got it.")
     if write is not None:
         yield _written(run, tenure, write, pause.written_ns)
 
 
-def _written(run: FinishedRun, hold: Hold, write: Operation, at_ns: int) -> Moment:
-    guard, result = member_named(run, f"{GUARD}-0"), "accepts" if is_accepted(write) else "refuses"
-    label = "write" if hold.token is None else f"write, token {hold.token}"
+def _written(run: FinishedRun, tenure: Hold, write: Operation, at_ns: int) -> Moment:
+    guard, result = find_member(run, f"{GUARD}-0"), "accepts" if is_accepted(write) else "refuses"
+    label = "write" if tenure.token is None else f"write, token {tenure.token}"
     messages = (
-        Message(source=hold.pod, target=guard, label=label),
-        Message(source=guard, target=hold.pod, label="OK" if is_accepted(write) else "refused"),
+        Message(source=tenure.pod, target=guard, label=label),
+        Message(source=guard, target=tenure.pod, label="OK" if is_accepted(write) else "refused"),
     )
-    return Moment(at_ns, f"{hold.pod} writes{_with_token(hold)}, and the storage {result} it.", messages)
+    return Moment(at_ns, f"{tenure.pod} writes{_with_token(tenure)}, and the storage {result} it.", messages)
 
 
-def _with_token(hold: Hold) -> str:
-    return "" if hold.token is None else f" with token {hold.token}"
+def _with_token(tenure: Hold) -> str:
+    return "" if tenure.token is None else f" with token {tenure.token}"
 
 
 def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
@@ -103,7 +103,7 @@ def _client_caption(run: FinishedRun, member: str, at_ns: int) -> str:
     """Says that the client has the lock, or that its lease ran out during the pause; otherwise empty."""
     pause = pause_of(run)
     # A paused client learns nothing, so it keeps relying on the lock whatever happens to its lease.
-    if pause and member == pause.hold.pod and pause.began_ns <= at_ns <= pause.fault.end_ns:
+    if pause and member == pause.tenure.pod and pause.began_ns <= at_ns <= pause.fault.end_ns:
         return "lease ran out" if pause.has_run_out(at_ns) else "has the lock"
     for tenure in holds_of(run.operations).values():
         if tenure.pod == member and tenure.from_ns <= at_ns < (tenure.until_ns or at_ns + 1):
@@ -113,9 +113,9 @@ def _client_caption(run: FinishedRun, member: str, at_ns: int) -> str:
 
 def _names(run: FinishedRun) -> dict[str, str]:
     return {
-        member_named(run, HOLDER): "client-A",
-        member_named(run, CLIENTS): "client-B",
-        member_named(run, f"{GUARD}-0"): "storage",
+        find_member(run, HOLDER): "client-A",
+        find_member(run, CLIENTS): "client-B",
+        find_member(run, f"{GUARD}-0"): "storage",
     }
 
 

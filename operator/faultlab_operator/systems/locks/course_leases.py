@@ -10,8 +10,8 @@ from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.systems.course import FinishedRun
 from faultlab_operator.systems.locks.course_pause import (
     Pause,
+    find_member,
     is_accepted,
-    member_named,
     pause_of,
     write_of,
 )
@@ -32,7 +32,7 @@ def state(run: FinishedRun, at_ns: int) -> Iterator[Panel]:
     pause = pause_of(run)
     if pause and pause.began_ns <= at_ns:
         yield _timeline(run, pause, at_ns)
-    rows = tuple(_belief(run, member_named(run, client), pause, at_ns) for client in (HOLDER, CLIENTS))
+    rows = tuple(_belief(run, find_member(run, client), pause, at_ns) for client in (HOLDER, CLIENTS))
     yield Table(title="Who has the lock", columns=("", "believes", "its lease", "token"), rows=rows)
     if any(fault.record.action == "kill" or fault.record.cut_edges for fault in run.faults):
         yield _servers(run, at_ns)
@@ -48,8 +48,8 @@ def _belief(run: FinishedRun, client: str, pause: Pause | None, at_ns: int) -> R
         (tenure for tenure in tenures if tenure.from_ns <= at_ns < (tenure.until_ns or at_ns + 1)), None
     )
     lease = Cell(text="valid", tone="good")
-    if pause and client == pause.hold.pod and pause.began_ns <= at_ns <= pause.written_ns:
-        current = pause.hold
+    if pause and client == pause.tenure.pod and pause.began_ns <= at_ns <= pause.written_ns:
+        current = pause.tenure
         if pause.has_run_out(at_ns):
             lease = Cell(text="ran out", tone="bad")
     if current is None:
@@ -73,7 +73,7 @@ def _timeline(run: FinishedRun, pause: Pause, at_ns: int) -> Timeline:
         )
         return Lane(name=name, text=text, tone=tone, spans=tuple(spans))
 
-    tenure, other = pause.hold, member_named(run, CLIENTS)
+    tenure, other = pause.tenure, find_member(run, CLIENTS)
     lease = (
         f"ran out after {to_offset_s(tenure.until_ns or 0):.1f} s" if pause.has_run_out(now_ns) else "valid"
     )
@@ -131,11 +131,11 @@ def _late_write(run: FinishedRun, pause: Pause) -> tuple[str, Tone]:
     ]
     if not is_accepted(pause.write):
         detail = f": the storage has seen token {written[-1].token}" if written else ""
-        return f"token {pause.hold.token} is refused{detail}", "good"
+        return f"token {pause.tenure.token} is refused{detail}", "good"
     if not written:
         return "accepted; nobody else has written meanwhile", "good"
     return (
-        f"accepted with {_tokens([pause.hold])}, after {counted(len(written), 'write')} of {written[-1].pod}",
+        f"accepted with {_tokens([pause.tenure])}, after {counted(len(written), 'write')} of {written[-1].pod}",
         "bad",
     )
 
@@ -145,8 +145,8 @@ def _servers(run: FinishedRun, at_ns: int) -> Table:
 
     The run does not record the servers' keys, but the holder's key can only be on servers that it reaches.
     """
-    holder = member_named(run, HOLDER)
-    not_servers = (holder, member_named(run, CLIENTS), member_named(run, f"{GUARD}-0"))
+    holder = find_member(run, HOLDER)
+    not_servers = (holder, find_member(run, CLIENTS), find_member(run, f"{GUARD}-0"))
     servers = [member for member in run.members if member not in not_servers]
     begun = [fault for fault in run.faults if fault.start_ns <= at_ns]
     cut: set[tuple[str, str]] = set()

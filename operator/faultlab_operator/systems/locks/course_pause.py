@@ -16,7 +16,7 @@ class Pause(NamedTuple):
     """A pause of the client that had the lock."""
 
     fault: Injected
-    hold: Hold
+    tenure: Hold
     """The tenure that the pause interrupted."""
     others: list[Hold]
     """The tenures that began during the pause."""
@@ -26,7 +26,7 @@ class Pause(NamedTuple):
     @property
     def began_ns(self) -> int:
         """When the interrupted tenure began."""
-        return min(self.hold.from_ns, self.fault.start_ns - APART_NS)
+        return min(self.tenure.from_ns, self.fault.start_ns - APART_NS)
 
     @property
     def written_ns(self) -> int:
@@ -35,7 +35,7 @@ class Pause(NamedTuple):
 
     def has_run_out(self, at_ns: int) -> bool:
         """Returns whether the lease of the interrupted tenure has expired by this time."""
-        return self.hold.expired and (self.hold.until_ns or 0) <= at_ns
+        return self.tenure.expired and (self.tenure.until_ns or 0) <= at_ns
 
 
 def pause_of(run: FinishedRun) -> Pause | None:
@@ -55,10 +55,10 @@ def pause_of(run: FinishedRun) -> Pause | None:
     return None
 
 
-def write_of(run: FinishedRun, hold: Hold) -> Operation | None:
+def write_of(run: FinishedRun, tenure: Hold) -> Operation | None:
     """Returns the answered write to the storage that was made during a tenure, or None."""
     writes = (op for op in run.operations if op.f == "guarded" and op.outcome == "ok")
-    return next((write for write in writes if write.value == hold.name), None)
+    return next((write for write in writes if write.value == tenure.name), None)
 
 
 def is_accepted(write: Operation) -> bool:
@@ -66,7 +66,7 @@ def is_accepted(write: Operation) -> bool:
     return bool(write.result[2])
 
 
-def member_named(run: FinishedRun, suffix: str) -> str:
+def find_member(run: FinishedRun, suffix: str) -> str:
     """Returns the full name of the member whose name ends in `-SUFFIX`.
 
     Raises CourseError if there is none.

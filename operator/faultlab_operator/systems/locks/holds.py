@@ -9,10 +9,10 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from faultlab.contract.locks import UNUSUAL_S
+from faultlab.contract.locks import UNAVAILABLE_AFTER_S
 from faultlab.history.operations import Operation
 
-UNUSUAL_NS: Final = round(UNUSUAL_S * 1e9)
+UNUSUAL_NS: Final = round(UNAVAILABLE_AFTER_S * 1e9)
 
 
 class Hold(NamedTuple):

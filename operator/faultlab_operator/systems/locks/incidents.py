@@ -119,12 +119,12 @@ def _meanwhile(wait: Wait, holds: Mapping[str, Hold]) -> str:
     return " and ".join(clauses) or "nobody else got it"
 
 
-def _lease_end(hold: Hold, event: RunEvent, evidence: GuardEvidence | None) -> int | None:
+def _lease_end(tenure: Hold, event: RunEvent, evidence: GuardEvidence | None) -> int | None:
     """Returns when the lease ended. Without the guard's evidence, this is known only if it expired before the
     release."""
     if evidence is not None and evidence.lease_left_ms is not None and event.time_ns is not None:
         return event.time_ns + evidence.lease_left_ms * 1_000_000
-    return hold.until_ns if hold.expired else None
+    return tenure.until_ns if tenure.expired else None
 
 
 def _handover(own: Hold, successor: Hold, ends_ns: int | None) -> str:

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from faultlab.contract.locks import ARRIVING, LEAVING, WAIT
+from faultlab.contract.locks import RAMP_DOWN_SHARE, RAMP_UP_SHARE, WAIT
 from faultlab.history.operations import Operation
 
 NS_PER_S: Final = 1_000_000_000
@@ -60,7 +60,7 @@ def step_of(operations: Sequence[Operation], clients: int, every_ns: int) -> Win
                 steps[-1] = steps[-1][0], max(steps[-1][1], end_ns)
             else:
                 steps.append((op.start, end_ns))
-    lasted_ns = round(every_ns * (1 - LEAVING))
+    lasted_ns = round(every_ns * (1 - RAMP_DOWN_SHARE))
     within = [(start_ns, min(end_ns, start_ns + lasted_ns)) for start_ns, end_ns in steps]
     return max(
         within, key=lambda step: (min(step[1] - step[0], round(lasted_ns * WHOLE)), step), default=None
@@ -69,7 +69,7 @@ def step_of(operations: Sequence[Operation], clients: int, every_ns: int) -> Win
 
 def measured(step: Window, every_ns: int) -> Window:
     """Returns the step's window without the time in which clients arrive, unless that is all of it."""
-    from_ns = step[0] + round(every_ns * ARRIVING)
+    from_ns = step[0] + round(every_ns * RAMP_UP_SHARE)
     return (from_ns, step[1]) if from_ns < step[1] else step
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from faultlab.contract.locks import HOLDERS, LEASES, owner_of
+from faultlab.contract.locks import HOLDERS, LEASES, parse_tenure_owner
 from faultlab.contract.observatory import Hold, Holds
 from faultlab.contract.observatory.drawing import Drawing
 from faultlab.contract.run import MemberView
@@ -37,5 +37,5 @@ def holds(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Hol
         for lock, lock_state in getattr(view.status, "shows", {}).items():
             for name, token in lock_state.get(HOLDERS, {}).items():
                 lease = lock_state.get(LEASES, {}).get(name)
-                holders.append(Hold(lock, *owner_of(name), token, lease))
+                holders.append(Hold(lock, *parse_tenure_owner(name), token, lease))
     return (Holds(at_ms, system, tuple(holders)),)

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from faultlab.checker.consistency.steps import short
+from faultlab.checker.consistency.steps import abbreviate_value
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import ReplicaState
 from faultlab.contract.lesson import Damage, Figure
@@ -149,7 +149,7 @@ def _request(op: Operation | None) -> str:
     if op.f == "incr":
         return f"incr to {op.result}"
     value = op.value.get("value") if isinstance(op.value, dict) else op.value
-    return op.f if value is None else f"{op.f} {short(value)}"
+    return op.f if value is None else f"{op.f} {abbreviate_value(value)}"
 
 
 def _fate(fate: Fate, operations: Mapping[int, Operation]) -> str:

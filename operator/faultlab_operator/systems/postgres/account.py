@@ -22,7 +22,7 @@ from faultlab_operator.systems.postgres.checks import (
 )
 from faultlab_operator.systems.postgres.leaders import splits
 
-_MOST_ROWS: Final = 10
+_MAX_ROWS: Final = 10
 
 
 def account(run: SystemRun) -> ReportSection:
@@ -191,6 +191,6 @@ def _seen_table(seen: Sequence[tuple[Operation, Operation]]) -> TableRecord:
 
 
 def _first(rows: Sequence[tuple[str, ...]]) -> tuple[tuple[str, ...], ...]:
-    if len(rows) <= _MOST_ROWS:
+    if len(rows) <= _MAX_ROWS:
         return tuple(rows)
-    return *rows[:_MOST_ROWS], (f"and {len(rows) - _MOST_ROWS:,} more", *[""] * (len(rows[0]) - 1))
+    return *rows[:_MAX_ROWS], (f"and {len(rows) - _MAX_ROWS:,} more", *[""] * (len(rows[0]) - 1))

@@ -7,7 +7,7 @@ from typing import Final
 import msgspec
 
 from faultlab.contract.ports import CLIENT_PORT
-from faultlab.contract.postgres import KeeperSettings
+from faultlab.contract.postgres import FailoverAgentSettings
 from faultlab_operator.children.group import Plan, Role, group_members
 from faultlab_operator.children.members import PEER_KEY_FILE
 from faultlab_operator.children.servers import Server
@@ -20,7 +20,7 @@ _POSTGRES_UID: Final = 999
 
 def plan(spec: ReplicatedStoreSpec, name: str = "") -> Plan:
     """Returns the layout. The server's settings list the members, which takes the resource's `name`."""
-    settings = KeeperSettings(
+    settings = FailoverAgentSettings(
         mode=spec.failover.mode,
         after_ms=round(spec.failover.after.ms),
         acks=spec.acks,

@@ -11,7 +11,7 @@ import aiohttp
 import msgspec
 
 from faultlab.contract.member import KEY_HEADER
-from faultlab.contract.postgres import Fence, KeeperStatus
+from faultlab.contract.postgres import FailoverAgentStatus, Fence
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.group_reconciler import GroupReconciler
 from faultlab_operator.children.status_types import ConditionValue
@@ -32,7 +32,7 @@ _CONFIRM_WITHIN_S: Final = 2.0
 class ReplicatedStoreReconciler(GroupReconciler):
     """Adds fencing, Kubernetes Events and the detection of several leaders to a group's reconciler."""
 
-    status_type = KeeperStatus
+    status_type = FailoverAgentStatus
 
     def __init__(self, services: Services) -> None:
         super().__init__(services, ReplicatedStore, lambda store: plan(store.spec, store.metadata.name))
@@ -67,7 +67,7 @@ class ReplicatedStoreReconciler(GroupReconciler):
         requests = {
             view.status.fence: name
             for name, view in views.items()
-            if view.reachable and isinstance(view.status, KeeperStatus) and view.status.fence
+            if view.reachable and isinstance(view.status, FailoverAgentStatus) and view.status.fence
         }
         known = self._doomed.get(key, {})
         self._doomed[key] = to_fence = {fence: known[fence] for fence in requests if fence in known}

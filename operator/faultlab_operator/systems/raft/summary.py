@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from faultlab.contract.member import ConfigurationStatus
-from faultlab.contract.run import MemberView, who_leads
+from faultlab.contract.run import MemberView, find_leader
 from faultlab_operator.systems.raft.membership.configuration import answering, names
 from faultlab_operator.systems.raft.resource import MemberStatus
 
@@ -43,7 +43,7 @@ class Summary(NamedTuple):
 def summarise(views: Mapping[str, MemberView]) -> Summary:
     """Summarises the members' latest statuses, ignoring those of unreachable members."""
     terms = {status.member: status.term for status in answering(views)}
-    leader = who_leads(views)
+    leader = find_leader(views)
     term = terms[leader] if leader is not None else max(terms.values(), default=None)
     members = tuple(_member(name, view) for name, view in sorted(views.items(), key=_by_index))
     agreed = bool(members) and all(

@@ -14,7 +14,7 @@ from itertools import combinations, pairwise
 from typing import Any, Final, NamedTuple
 
 from faultlab.contract.facts import facts_of, with_facts
-from faultlab.contract.facts.sharding import GroupLed, Handover, LoadPicture
+from faultlab.contract.facts.sharding import GroupLed, Handover, LoadSample
 from faultlab.contract.run import RunEvent
 from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.damage import counted_damage
@@ -63,7 +63,7 @@ class _Lives:
         self._latest_life = {event.subject: event.incarnation for event in events}
         self._sampled: dict[str, list[str]] = {}
         """The times of the load snapshots in which each node appeared."""
-        for event, snapshot in with_facts(events, LoadPicture):
+        for event, snapshot in with_facts(events, LoadSample):
             for node in snapshot.nodes:
                 self._sampled.setdefault(node, []).append(event.wall_time)
         self._begun = {event.index: event.wall_time for event in events if event.type == "MoveBegun"}

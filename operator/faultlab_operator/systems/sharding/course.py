@@ -4,7 +4,7 @@ from itertools import pairwise
 from typing import Final
 
 from faultlab.contract.facts import facts_of, with_facts
-from faultlab.contract.facts.sharding import LoadPicture
+from faultlab.contract.facts.sharding import LoadSample
 from faultlab.course.facts.stores import load_facts, request_facts
 from faultlab.course.run import Value
 from faultlab_operator.systems.course import FinishedRun, Teaching
@@ -16,11 +16,11 @@ _MOVED: Final = {"keys_moved": "keysMoved", "keys_moved_by_modulo": "keysMovedBy
 
 def _facts(run: FinishedRun) -> dict[str, Value]:
     load_end_ns = _load_end_ns(run)
-    snapshots: list[LoadPicture] = []
+    snapshots: list[LoadSample] = []
     directory_leaders: list[str | None] = []
     for event in run.events:
         # Only the directory's leader reports the load.
-        if snapshot := facts_of(event, LoadPicture):
+        if snapshot := facts_of(event, LoadSample):
             directory_leaders.append(event.subject)
             if (event.time_ns or 0) <= load_end_ns:
                 snapshots.append(snapshot)
@@ -37,7 +37,7 @@ def _facts(run: FinishedRun) -> dict[str, Value]:
 def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
     """Returns a node's share of the load, as text, in the last second that had any load."""
     until_ns = min(at_ns, _load_end_ns(run))
-    for event, snapshot in with_facts(reversed(run.events), LoadPicture):
+    for event, snapshot in with_facts(reversed(run.events), LoadSample):
         if (event.time_ns or 0) <= until_ns and (total := sum(snapshot.nodes.values())):
             return f"{100 * snapshot.nodes.get(member, 0) / total:.0f} % of load"
     return ""

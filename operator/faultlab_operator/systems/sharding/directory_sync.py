@@ -9,7 +9,7 @@ import logging
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
-from faultlab.contract.run import MemberView, who_leads
+from faultlab.contract.run import MemberView, find_leader
 from faultlab.contract.sharding import ShardsStatus, StoreSettings
 from faultlab_operator.children.common import digest
 from faultlab_operator.children.ownership import is_terminating
@@ -43,7 +43,7 @@ class SyncResult(NamedTuple):
 
 def directing(views: Mapping[str, MemberView]) -> ShardsStatus | None:
     """Returns the status of the node that leads the directory, or None."""
-    view = views.get(who_leads(views) or "")
+    view = views.get(find_leader(views) or "")
     return view.status if view is not None and isinstance(view.status, ShardsStatus) else None
 
 

@@ -11,11 +11,11 @@ from statistics import fmean
 from typing import Final, NamedTuple
 
 from faultlab.contract.facts import with_facts
-from faultlab.contract.facts.sharding import LoadPicture, Notice
+from faultlab.contract.facts.sharding import LoadSample, Notice
 from faultlab.contract.heat import NODES
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import HeatMap, HeatMark, HeatRow, RunEvent
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 
@@ -42,7 +42,7 @@ class Picture(NamedTuple):
     """The load during the second before `at_ns`, a time on the history's clock."""
 
     at_ns: int
-    load: LoadPicture
+    load: LoadSample
 
 
 class Spread(NamedTuple):
@@ -62,7 +62,7 @@ class Spread(NamedTuple):
 
 def under_load(run: SystemRun) -> SystemRun:
     """Returns the run without the events after the last write, since the final reads add load."""
-    last = totals(run.operations).last_write_ns
+    last = compute_totals(run.operations).last_write_ns
     if last is None:
         return run
     until_ns = last + NS_PER_S // 10
@@ -73,13 +73,13 @@ def pictures(run: SystemRun) -> list[Picture]:
     """Returns the load snapshots taken while the load ran, excluding the final reads."""
     if not run.operations:
         return []
-    run_totals = totals(run.operations)
+    run_totals = compute_totals(run.operations)
     first, last = run_totals.first_write_ns, run_totals.last_write_ns
     if first is None or last is None:
         first, last = run.operations[0].start, run.operations[-1].start
     return [
         Picture(event.time_ns, load)
-        for event, load in with_facts(run.events, LoadPicture)
+        for event, load in with_facts(run.events, LoadSample)
         if event.time_ns is not None and first + NS_PER_S <= event.time_ns <= last + NS_PER_S // 10
     ]
 
@@ -130,7 +130,7 @@ def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
     """Builds the heat map from the nodes' events; None if no node reported any load."""
     samples = [
         (event.time_ns, load)
-        for event, load in with_facts(events, LoadPicture)
+        for event, load in with_facts(events, LoadSample)
         if event.time_ns is not None and event.time_ns > 0
     ]
     if not samples:
@@ -156,9 +156,7 @@ def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
     )
 
 
-def _samples_in(
-    samples: Sequence[tuple[int, LoadPicture]], after_ns: int, until_ns: int
-) -> list[LoadPicture]:
+def _samples_in(samples: Sequence[tuple[int, LoadSample]], after_ns: int, until_ns: int) -> list[LoadSample]:
     """Returns the samples that fall into one column. An empty column takes the next sample, unless that is
     late."""
     begin = bisect_right(samples, after_ns, key=lambda sample: sample[0])
@@ -170,8 +168,8 @@ def _samples_in(
 
 def _rows(
     group: str,
-    columns: Sequence[Sequence[LoadPicture]],
-    get_loads: Callable[[LoadPicture], Mapping[str, float]],
+    columns: Sequence[Sequence[LoadSample]],
+    get_loads: Callable[[LoadSample], Mapping[str, float]],
 ) -> list[HeatRow]:
     """Returns a row for each name that was ever reported. `get_loads` picks a snapshot's nodes or shards."""
     loads_by_column = [list(map(get_loads, column)) for column in columns]

@@ -6,7 +6,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from faultlab.contract.facts import facts_of, with_facts
-from faultlab.contract.facts.sharding import CureNotice, GroupLed, Handover, LoadPicture
+from faultlab.contract.facts.sharding import GroupLed, Handover, LoadSample, MitigationNotice
 from faultlab_operator.systems.contract import SystemRun
 
 
@@ -41,14 +41,14 @@ class ShardHistory:
         self._handovers: dict[Handover, int] = {}
         self._elections: dict[int | None, list[tuple[int, int, str]]] = {}
         """The (term, time, winner) of each election, by group."""
-        self._samples: list[tuple[int, LoadPicture]] = []
+        self._samples: list[tuple[int, LoadSample]] = []
         for time_ns, event in self._events:
             if event.type == "Took" and (handover := facts_of(event, Handover)):
                 # A new leader may report its predecessor's handover again.
                 self._handovers.setdefault(handover, time_ns)
             elif (led := facts_of(event, GroupLed)) and event.subject:
                 self._elections.setdefault(led.group, []).append((event.term or 0, time_ns, event.subject))
-            elif snapshot := facts_of(event, LoadPicture):
+            elif snapshot := facts_of(event, LoadSample):
                 self._samples.append((time_ns, snapshot))
 
     def shards_at(self, time_ns: int) -> list[int]:
@@ -98,7 +98,7 @@ class ShardHistory:
 
         mitigations = {
             notice.cure
-            for event, notice in with_facts(self._run.events, CureNotice)
+            for event, notice in with_facts(self._run.events, MitigationNotice)
             if event.type == "CureApplied"
         }
         if mitigations & {"scatter", "subShard"}:

@@ -4,9 +4,9 @@ from typing import Final
 
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.history.table import (
-    between,
+    select_started_between,
 )
-from faultlab.history.totals import totals
+from faultlab.history.totals import compute_totals
 from faultlab_operator.common.formatting import percent
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
@@ -21,10 +21,10 @@ def refused(run: SystemRun) -> Measurement:
 
     The load ends with its last write, so the final reads do not count.
     """
-    last = totals(run.operations).last_write_ns
+    last = compute_totals(run.operations).last_write_ns
     if last is None:
         return Measurement(None, "the load wrote nothing, so its end time is unknown")
-    load = list(between(run.operations, last - WINDOW_S * NS_PER_S + 1, last + 1))
+    load = list(select_started_between(run.operations, last - WINDOW_S * NS_PER_S + 1, last + 1))
     busy = [operation.start for operation in load if (operation.error or "").startswith(NO_CAPACITY)]
     share, clause = len(busy) / len(load), "operations were refused for lack of capacity"
     return Measurement(

@@ -23,7 +23,7 @@ MOST_SHOWN: Final = 128
 """The most shards or moves in a status, which is more than a store can have."""
 MOST_HOT_KEYS: Final = 10
 MOST_DECISIONS: Final = 20
-LONGEST_KEY: Final = 128
+MAX_KEY_LENGTH: Final = 128
 """The maximum length of a key in the status."""
 
 
@@ -73,7 +73,7 @@ class MoveStatus(Model):
 class HotKey(Model):
     """One of the most requested keys."""
 
-    key: Annotated[str, Field(max_length=LONGEST_KEY)] = Field(description="The key's name.")
+    key: Annotated[str, Field(max_length=MAX_KEY_LENGTH)] = Field(description="The key's name.")
     share: float = Field(ge=0, description="Its share of all operations of the store.")
 
 

@@ -4,7 +4,13 @@ from typing import Annotated, ClassVar, Final, Literal, get_args
 
 from pydantic import Field
 
-from faultlab.contract.sharding import Cure, HashFunction, Mitigation, MitigatorMode, PartitioningType
+from faultlab.contract.sharding import (
+    HashFunction,
+    Mitigation,
+    MitigationKind,
+    MitigatorMode,
+    PartitioningType,
+)
 from faultlab_operator.resources.base import Model, Rule
 from faultlab_operator.resources.containers import Image, Resources
 from faultlab_operator.resources.duration import Duration
@@ -16,7 +22,7 @@ MOST_SHARDS: Final = 64
 DEFAULT_VIRTUAL_NODES: Final = 64
 DEFAULT_HASH_FUNCTION: Final[HashFunction] = "crc16"
 
-_CURES: Final = len(get_args(Cure))
+_CURES: Final = len(get_args(MitigationKind))
 _PAIRS: Final = list(range(MOST_SHARDS - 2))
 """CEL's macros expose no index, so all adjacent pairs are written out."""
 
@@ -128,7 +134,7 @@ class Mitigator(Model):
         description='"off" (in quotes; the default): no detection. observe: reports what it would do. act: '
         "applies the mitigations.",
     )
-    allow: list[Cure] = Field(
+    allow: list[MitigationKind] = Field(
         default_factory=lambda: list(Mitigation().allow),
         min_length=1,
         max_length=_CURES,

@@ -12,7 +12,7 @@ from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.systems.raft.rollout import pod_trouble
 from faultlab_operator.systems.sharding.children import store_selector
 from faultlab_operator.systems.sharding.resource import (
-    LONGEST_KEY,
+    MAX_KEY_LENGTH,
     MOST_DECISIONS,
     MOST_HOT_KEYS,
     MOST_SHOWN,
@@ -166,7 +166,7 @@ def _directory(leader: ShardsStatus) -> dict[str, object]:
             for move in leader.moves[:MOST_SHOWN]
         ],
         "hot_keys": [
-            HotKey(key=hot.key[:LONGEST_KEY], share=round(hot.share, 2))
+            HotKey(key=hot.key[:MAX_KEY_LENGTH], share=round(hot.share, 2))
             for hot in leader.hot_keys[:MOST_HOT_KEYS]
         ],
         "decisions": [

@@ -7,8 +7,8 @@ from typing import Final
 from faultlab.contract.facts import facts_of
 from faultlab.contract.observatory import HotKey, Move, NodeLoad, ShardLoad, Spread
 from faultlab.contract.observatory.drawing import Drawing, Key, Titles
-from faultlab.contract.run import MemberView, RunEvent, who_leads
-from faultlab.contract.sharding import LoadPicture, ShardsStatus
+from faultlab.contract.run import MemberView, RunEvent, find_leader
+from faultlab.contract.sharding import LoadSample, ShardsStatus
 
 DRAWING: Final = Drawing(
     picture="sharding",
@@ -36,7 +36,7 @@ DRAWING: Final = Drawing(
 
 def spread(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Spread, ...]:
     """Returns the load distribution that the directory's leader reports; empty without a leader."""
-    view = views.get(who_leads(views) or "")
+    view = views.get(find_leader(views) or "")
     if view is None or not isinstance(view.status, ShardsStatus):
         return ()
     status = view.status
@@ -80,7 +80,7 @@ def spread(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Sp
 
 def spread_seen(system: str, at_ms: int, event: RunEvent) -> Spread | None:
     """Reads the load distribution from a `LoadSeen` event, which comes once a second."""
-    snapshot = facts_of(event, LoadPicture)
+    snapshot = facts_of(event, LoadSample)
     if snapshot is None:
         return None
     led = Counter(snapshot.led.values())

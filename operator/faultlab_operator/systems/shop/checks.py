@@ -4,8 +4,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
-from faultlab.checker.books import BOOKS, Problem
-from faultlab.contract.shop import short
+from faultlab.checker.books import BOOKS, AuditProblem
+from faultlab.contract.shop import strip_load_prefix
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import counted, duration, seconds
 from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
@@ -51,7 +51,7 @@ def _audit(rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: System
     return _violated(len(shop.placements), message, proof, measure(shop))
 
 
-def _first_victim(shop: ShopRun, problems: Sequence[Problem]) -> Problem:
+def _first_victim(shop: ShopRun, problems: Sequence[AuditProblem]) -> AuditProblem:
     """Returns the problem of the order that broke first, or else the first problem."""
     by_order = {problem.order: problem for problem in problems if problem.order is not None}
     for order in (*onsets(shop, by_order), *by_order):
@@ -72,7 +72,9 @@ def _read_models(rule: str, measure: Callable[[ShopRun], Cost], run: SystemRun) 
 def _orders_isolated(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
     for read, order in sightings.half_done_reads(shop):
-        text = f"at {seconds(read.start)} a customer saw {short(order)} as only {read.result[order]}"
+        text = (
+            f"at {seconds(read.start)} a customer saw {strip_load_prefix(order)} as only {read.result[order]}"
+        )
         return _violated(len(shop.reads), text, [read], damage.half_done(shop))
     return _held(len(shop.reads), damage.half_done(shop))
 
@@ -86,7 +88,7 @@ def _progress_known(run: SystemRun) -> CheckOutcome:
     if worst is None:
         return _held(len(shop.reads), cost) if shop.is_audited else _not_audited(shop)
     read, order, delay_ns = worst
-    text = f"{short(order)} was still shown as pending {duration(delay_ns)} after its stock had been reserved"
+    text = f"{strip_load_prefix(order)} was still shown as pending {duration(delay_ns)} after its stock had been reserved"
     return _violated(len(shop.reads), text, [read], cost)
 
 
@@ -109,7 +111,7 @@ def _own_orders_seen(run: SystemRun) -> CheckOutcome:
         return _held(count, cost)
     read, placed = worst
     after = duration(read.start - (placed.end or 0))
-    text = f"{after} after {short(placed.value['order'])} was accepted, its customer's read did not show it"
+    text = f"{after} after {strip_load_prefix(placed.value['order'])} was accepted, its customer's read did not show it"
     return _violated(count, text, [placed, read], cost)
 
 

@@ -9,8 +9,8 @@ import msgspec
 
 from faultlab.checker.books import Audit
 from faultlab.contract.facts import with_facts
-from faultlab.contract.facts.shop import Doubt, ModelCheckpoint, Resolution, SagaAction
-from faultlab.contract.shop import LOCKED, Books, short
+from faultlab.contract.facts.shop import InDoubt, ModelCheckpoint, Resolution, SagaAction
+from faultlab.contract.shop import LOCKED, Books, strip_load_prefix
 from faultlab.course.facts import shop as shop_facts
 from faultlab.course.mechanism import Panel
 from faultlab.course.run import Message, Value
@@ -45,7 +45,7 @@ def _audits(run: FinishedRun) -> list[Audit]:
 
 def _reports(run: FinishedRun) -> list[shop_facts.Report]:
     reports = []
-    for kind in (Doubt, Resolution, SagaAction):
+    for kind in (InDoubt, Resolution, SagaAction):
         for event, facts in with_facts(run.events, kind):
             if event.time_ns is not None:
                 reports.append(shop_facts.Report(event.time_ns, event.type, facts))
@@ -92,14 +92,14 @@ def _narrate_half_done(reads: Iterable[Operation]) -> Iterator[Moment]:
     for read in reads:
         for order in shop_facts.half_done_in(read):
             if read.result[order] == "reserved":
-                text = f"A customer sees her order {short(order)} reserved, and not paid."
+                text = f"A customer sees her order {strip_load_prefix(order)} reserved, and not paid."
                 yield _reply(read, text, "reserved")
 
 
 def _narrate_missing_orders(reads: Iterable[Operation], placed: dict[str, Operation]) -> Iterator[Moment]:
     """Yields a cue for each of a customer's own orders that a read lacked."""
     for read in reads:
-        for order in map(short, shop_facts.own_orders_missing(read, placed)):
+        for order in map(strip_load_prefix, shop_facts.own_orders_missing(read, placed)):
             text = f"A customer has placed {order}, and her list of orders lacks it."
             yield _reply(read, text, f"without {order}")
 
@@ -109,7 +109,7 @@ def _longest_doubt(run: FinishedRun) -> Iterator[Moment]:
 
     Shorter ones of other orders are left out, because they would look like its end.
     """
-    began = {doubt.order: event for event, doubt in reversed(list(with_facts(run.events, Doubt)))}
+    began = {doubt.order: event for event, doubt in reversed(list(with_facts(run.events, InDoubt)))}
     ended = {resolution.order: event for event, resolution in with_facts(run.events, Resolution)}
 
     def length_ns(order: str) -> float:
@@ -137,5 +137,5 @@ TEACHING = Teaching(
     caption=course_broker.caption,
     state=_state,
     hidden=course_broker.hidden,
-    retold=(*Doubt.EVENTS, *Resolution.EVENTS),
+    retold=(*InDoubt.EVENTS, *Resolution.EVENTS),
 )

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from faultlab.checker.books import Audit, orders_finished, read_models_agree
+from faultlab.checker.books import Audit, check_orders_finished, check_read_models_agree
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.shop import OffsetJump, Work
 from faultlab.contract.shop import SERVICES
@@ -15,8 +15,8 @@ from faultlab_operator.systems.course_lanes import end_of, ended_ns, span, spans
 from faultlab_operator.systems.shop.history import has_role
 
 _HARMS: Final = (
-    ("ordersFinished", orders_finished, "never finished"),
-    ("readModelsAgree", read_models_agree, "wrong in the read model"),
+    ("ordersFinished", check_orders_finished, "never finished"),
+    ("readModelsAgree", check_read_models_agree, "wrong in the read model"),
 )
 """Each entry has a check, its rule, and the label for an order that breaks the rule."""
 _STATES: Final = {"kill": "down", "pause": "paused"}

@@ -7,7 +7,7 @@ from typing import Final, Generic, NamedTuple, TypeVar
 
 import msgspec
 
-from faultlab.checker.books import BOOKS, READ_MODELS, Audit, Problem, Told
+from faultlab.checker.books import BOOKS, READ_MODELS, Audit, AuditProblem, ReportedState
 from faultlab.contract.facts import Facts, with_facts
 from faultlab.contract.shop import Books, Entry, OrderRow, Settings
 from faultlab.history.operations import Operation
@@ -64,7 +64,7 @@ class ShopRun:
 
     @cached_property
     def audits(self) -> list[Audit]:
-        replies: dict[str | None, list[Told]] = defaultdict(list)
+        replies: dict[str | None, list[ReportedState]] = defaultdict(list)
         for customer, reply in self._answers():
             replies[customer].append(reply)
         return [
@@ -106,9 +106,9 @@ class ShopRun:
         return entries
 
     @cached_property
-    def problems(self) -> dict[str, list[Problem]]:
+    def problems(self) -> dict[str, list[AuditProblem]]:
         """What is wrong with all customers' books, by the name of the check."""
-        by_check: dict[str, list[Problem]] = {}
+        by_check: dict[str, list[AuditProblem]] = {}
         for name, rule in RULES.items():
             by_check[name] = []
             for audit in self.audits:
@@ -167,16 +167,19 @@ class ShopRun:
         dated = (event for event in self.run.events if event.time_ns is not None)
         return next((wall_ns(event.wall_time) - (event.time_ns or 0) for event in dated), 0)
 
-    def _answers(self) -> Iterator[tuple[str | None, Told]]:
+    def _answers(self) -> Iterator[tuple[str | None, ReportedState]]:
         """Yields (customer, reply) for everything that the shop told a customer about an order."""
         for order, placement in self.placements.items():
             if placement.outcome != "info":
-                yield placement.key, Told(order, placement.result if placement.outcome == "ok" else "refused")
+                yield (
+                    placement.key,
+                    ReportedState(order, placement.result if placement.outcome == "ok" else "refused"),
+                )
         for cancellation in self.cancellations:
             if cancellation.outcome == "ok" and cancellation.result != "declined":
-                yield cancellation.key, Told(cancellation.value["order"], cancellation.result)
+                yield cancellation.key, ReportedState(cancellation.value["order"], cancellation.result)
         for read in self.reads:
-            yield from ((read.key, Told(*state)) for state in read.result.items())
+            yield from ((read.key, ReportedState(*state)) for state in read.result.items())
 
 
 def has_role(member: str, role: str) -> bool:

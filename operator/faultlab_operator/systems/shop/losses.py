@@ -57,7 +57,7 @@ def _balance(audit: Audit, order: str, units: int) -> Balance:
         audit.customer,
         audit.prices[order],
         units,
-        reservations=audit.net(order, "reserved"),
-        charges=audit.net(order, "charged"),
-        parcels=audit.net(order, "shipped"),
+        reservations=audit.net_count(order, "reserved"),
+        charges=audit.net_count(order, "charged"),
+        parcels=audit.net_count(order, "shipped"),
     )

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from faultlab.checker.books import BOOKS
 from faultlab.contract.facts.shop import OffsetJump, ResumedSagas, SagaAction
-from faultlab.contract.shop import FINAL, SERVICES, short
+from faultlab.contract.shop import FINAL, SERVICES, strip_load_prefix
 from faultlab_operator.common.formatting import counted, duration, names
 from faultlab_operator.systems.shop import sightings, timeline
 from faultlab_operator.systems.shop.history import ShopRun, has_role
@@ -51,7 +51,11 @@ def _fate(shop: ShopRun, order: str) -> str:
         f"{effect} again" if effect in effects[:index] else effect for index, effect in enumerate(effects)
     ]
     state = shop.state_of(order)
-    text = f"Order {short(order)} was {names(steps)}" if steps else f"Order {short(order)} had no effect"
+    text = (
+        f"Order {strip_load_prefix(order)} was {names(steps)}"
+        if steps
+        else f"Order {strip_load_prefix(order)} had no effect"
+    )
     if state is None:
         text += ", and the orders service has no trace of it"
     else:
@@ -120,7 +124,7 @@ def _isolation(shop: ShopRun) -> Iterator[Remark]:
     )
     if worst and shop.asks_about("progressKnown", "progressUnknown") and not shop.settings.has_coordinator:
         text = "In a choreography nobody keeps an order's state: only the services' databases together could"
-        yield Remark(f"{text} tell where {short(worst[1])} was.", worst[1])
+        yield Remark(f"{text} tell where {strip_load_prefix(worst[1])} was.", worst[1])
 
 
 def _read_models(shop: ShopRun) -> Iterator[Remark]:
@@ -172,7 +176,7 @@ def _queue_forgets(shop: ShopRun, order: str | None) -> Iterator[Remark]:
 def _recoveries(shop: ShopRun) -> Iterator[Remark]:
     for late in shop.reports("LateStepIgnored", SagaAction)[:1]:
         order, action = late.facts.order, late.facts.action
-        text = f"The compensation of {short(order)} overtook its step, and left a note in the database"
+        text = f"The compensation of {strip_load_prefix(order)} overtook its step, and left a note in the database"
         yield Remark(
             f"{text}. When {late.member} came to {action}, it found the note and did nothing.", order
         )

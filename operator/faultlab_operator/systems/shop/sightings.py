@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from faultlab.contract.facts.shop import Doubt, ModelCheckpoint, Resolution
+from faultlab.contract.facts.shop import InDoubt, ModelCheckpoint, Resolution
 from faultlab.contract.shop import LOCKED
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_S
@@ -66,7 +66,7 @@ class LastingDoubt(NamedTuple):
     """A transaction whose participants had to wait for its decision."""
 
     order: str
-    reports: list[Report[Doubt]]
+    reports: list[Report[InDoubt]]
     """The participants' reports of being in doubt, in order of time."""
     resolution: Report[Resolution] | None
     """The report of the last participant to learn the decision; None if none did."""
@@ -93,8 +93,8 @@ def lasting_doubts(shop: ShopRun) -> list[LastingDoubt]:
     resolutions = {
         resolution.facts.order: resolution for resolution in shop.reports("DoubtResolved", Resolution)
     }
-    by_order: dict[str, list[Report[Doubt]]] = {}
-    for report in shop.reports("InDoubt", Doubt):
+    by_order: dict[str, list[Report[InDoubt]]] = {}
+    for report in shop.reports("InDoubt", InDoubt):
         by_order.setdefault(report.facts.order, []).append(report)
     doubts = (LastingDoubt(order, reports, resolutions.get(order)) for order, reports in by_order.items())
     lasting = [doubt for doubt in doubts if doubt.length_ns >= _LASTING_NS]

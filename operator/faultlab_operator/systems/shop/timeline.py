@@ -3,8 +3,15 @@
 from collections.abc import Iterator
 from typing import Final
 
-from faultlab.contract.facts.shop import Doubt, LateRow, ModelCheckpoint, OffsetJump, ResumedSagas, SagaAction
-from faultlab.contract.shop import SERVICES, short
+from faultlab.contract.facts.shop import (
+    InDoubt,
+    LateRow,
+    ModelCheckpoint,
+    OffsetJump,
+    ResumedSagas,
+    SagaAction,
+)
+from faultlab.contract.shop import SERVICES, strip_load_prefix
 from faultlab_operator.common.formatting import counted, names, seconds
 from faultlab_operator.systems.contract import Sentence
 from faultlab_operator.systems.shop.history import Report, ShopRun, has_role
@@ -18,7 +25,7 @@ def timeline(shop: ShopRun) -> tuple[Sentence, ...]:
 
 
 def _step(report: Report[SagaAction]) -> str:
-    return f"{report.facts.action} {short(report.facts.order)}"
+    return f"{report.facts.action} {strip_load_prefix(report.facts.order)}"
 
 
 def transaction_name(shop: ShopRun, doubt: LastingDoubt) -> str:
@@ -30,7 +37,11 @@ def transaction_name(shop: ShopRun, doubt: LastingDoubt) -> str:
     cancelled = any(
         cancellation.start < doubt.began_ns for cancellation in shop.cancellations_of(doubt.order)
     )
-    return f"the cancellation of {short(doubt.order)}" if cancelled else short(doubt.order)
+    return (
+        f"the cancellation of {strip_load_prefix(doubt.order)}"
+        if cancelled
+        else strip_load_prefix(doubt.order)
+    )
 
 
 def describe_doubt(shop: ShopRun, doubt: LastingDoubt) -> str:
@@ -50,7 +61,9 @@ def describe_doubt(shop: ShopRun, doubt: LastingDoubt) -> str:
 
 
 def _doubts(shop: ShopRun) -> Iterator[Sentence]:
-    survived = {prepared.facts.order: prepared for prepared in reversed(shop.reports("StillPrepared", Doubt))}
+    survived = {
+        prepared.facts.order: prepared for prepared in reversed(shop.reports("StillPrepared", InDoubt))
+    }
     for doubt in lasting_doubts(shop)[:_MOST_NAMED]:
         name = transaction_name(shop, doubt)
         yield Sentence(doubt.began_ns, f"{describe_doubt(shop, doubt)}.")
@@ -65,7 +78,7 @@ def _doubts(shop: ShopRun) -> Iterator[Sentence]:
 
 def _sagas(shop: ShopRun) -> Iterator[Sentence]:
     for resumed in shop.reports("SagasResumed", ResumedSagas):
-        steps = [f"{action} {short(order)}" for order, action in resumed.facts.commands.items()]
+        steps = [f"{action} {strip_load_prefix(order)}" for order, action in resumed.facts.commands.items()]
         listed = names(steps if len(steps) <= _MOST_NAMED else [*steps[:_MOST_NAMED], "others"])
         text = f"{resumed.member} read its log, and sent each unfinished saga's last command again: {listed}."
         yield Sentence(resumed.time_ns, text)
@@ -100,7 +113,7 @@ def _overtaken_by(late: Report[LateRow]) -> int:
 
 def describe_late_row(row: LateRow) -> str:
     return (
-        f"Outbox row {row.number:,} ({short(row.order)}) was still unsent after row {row.after:,} had been "
+        f"Outbox row {row.number:,} ({strip_load_prefix(row.order)}) was still unsent after row {row.after:,} had been "
         "sent; the relay found it because it asks for all unsent rows."
     )
 

@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from typing import Final
 
-from faultlab.contract.facts.shop import Doubt, LateRow, Resolution, ResumedSagas, SagaAction
+from faultlab.contract.facts.shop import InDoubt, LateRow, Resolution, ResumedSagas, SagaAction
 from faultlab.contract.run import TableRecord
-from faultlab.contract.shop import LOCKED, UNDONE_BY, short
+from faultlab.contract.shop import LOCKED, UNDONE_BY, strip_load_prefix
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.systems.shop.history import ShopRun
@@ -32,7 +32,7 @@ def way(shop: ShopRun, order: str) -> TableRecord:
     rows = tuple((f"{at_ns / NS_PER_S:.3f} s", actor, action) for at_ns, actor, action in steps)
     request = shop.placements[order].value if order in shop.placements else None
     goods = f" (item {request['item']}, quantity {request['units']})" if request else ""
-    return TableRecord(f"The way of {short(order)}{goods}", ("at", "who", "what"), rows)
+    return TableRecord(f"The way of {strip_load_prefix(order)}{goods}", ("at", "who", "what"), rows)
 
 
 def _requests(shop: ShopRun, order: str) -> Iterator[Step]:
@@ -81,7 +81,7 @@ def _reported(shop: ShopRun, order: str) -> Iterator[Step]:
             text = f"published its outbox row {late.facts.number:,}, after row {late.facts.after:,}"
             yield late.time_ns, late.member, text
     for event_type, text in (("InDoubt", "is in doubt"), ("StillPrepared", "still has it prepared")):
-        for doubt in shop.reports(event_type, Doubt):
+        for doubt in shop.reports(event_type, InDoubt):
             if doubt.facts.order == order:
                 locks = f", with a lock in {' and '.join(doubt.facts.tables)}" if doubt.facts.tables else ""
                 yield doubt.time_ns, doubt.member, f"{text}{locks}"

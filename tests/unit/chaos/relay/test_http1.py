@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from faultlab_chaos.contract.http import MAX_PATCHED_BODY
-from faultlab_chaos.relay.link import BUFFER, MAX_HEAD, PATIENCE_S
+from faultlab_chaos.relay.link import BUFFER_BYTES, MAX_HEAD, PATIENCE_S
 
 from tests.support.budget import budget
 from tests.unit.chaos.relay.fake_link import FakeLink, rule
@@ -377,7 +377,7 @@ def test_a_grpc_status_leaves_other_requests_alone() -> None:
 def test_a_caller_that_never_reads_its_answers_is_no_longer_read() -> None:
     link = FakeLink(rule(status_code=503, body="x" * 10_000))
     link.caller_sends(GET * 100)
-    assert len(link.caller.outbox) < 2 * BUFFER
+    assert len(link.caller.outbox) < 2 * BUFFER_BYTES
     assert link.caller.inbox
     assert link.caller_gets().count(b"HTTP/1.1 503") == 100
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from faultlab.contract.observatory import page_token
+from faultlab.contract.observatory import derive_page_token
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.cluster.page import page_of
 from faultlab_operator.kube.shared_key import new_secret, text_in
@@ -32,8 +32,8 @@ def test_it_has_the_token_that_the_operator_expects(cluster: Cluster) -> None:
     cluster.answers[SECRET] = secret
     key = text_in(secret)
     assert key is not None
-    assert page(cluster) == f"http://localhost:8080/#token={page_token(key)}"
-    assert page_token(key) not in key
+    assert page(cluster) == f"http://localhost:8080/#token={derive_page_token(key)}"
+    assert derive_page_token(key) not in key
 
 
 def test_who_may_not_read_the_key_gets_the_page_alone(cluster: Cluster) -> None:

@@ -34,7 +34,7 @@ def port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
 
 def ask(port: int, *command: str) -> object:
     with Servers([("127.0.0.1", port)], 30) as server:
-        return server.ask(*command)[0]
+        return server.send(*command)[0]
 
 
 @contextmanager

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from rich.cells import cell_len
 
-from faultlab.contract.lesson import Damage, Lesson, Remedy
+from faultlab.contract.lesson import Damage, Remedy, Summary
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.outcome import NextStep, Outcome
@@ -36,7 +36,7 @@ def verdict_of(
         msgspec.convert(VERDICT, VerdictDocument),
         verdict=word,
         checks=tuple(checks),
-        lesson=Lesson("A title", tone(word, checks), happened(word, checks), **(lesson or {})),
+        lesson=Summary("A title", tone(word, checks), happened(word, checks), **(lesson or {})),
         **fields,
     )
 

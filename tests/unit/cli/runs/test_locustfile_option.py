@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from faultlab.contract.locustfile.files import MOST_SENT_BYTES
+from faultlab.contract.locustfile.files import MAX_SENT_BYTES
 from faultlab.contract.locustfile.left_behind import (
-    MOST_PACKED_BYTES,
+    MAX_PACKED_BYTES,
     LeftBehind,
     Reason,
     read_left_behind,
@@ -22,7 +22,7 @@ from faultlab_cli.runs.locustfile import with_locustfile
 from faultlab_operator.loads.locustfile import Locustfile
 
 CODE = "import os\nfrom locust import HttpUser\n"
-NOISE = random.Random(1).randbytes(MOST_SENT_BYTES)
+NOISE = random.Random(1).randbytes(MAX_SENT_BYTES)
 KEY = "-----BEGIN EC PRIVATE KEY-----\n"
 
 
@@ -407,7 +407,7 @@ def test_the_list_of_what_stays_behind_is_bounded_and_begins_with_what_is_near()
     write({f"big/{names.randbytes(60).hex()}": "" for _ in range(1100)})
     write({"locustfile.py": CODE, "near.csv": ""})
     left = send().left
-    assert len(left.packed()) <= MOST_PACKED_BYTES
+    assert len(left.packed()) <= MAX_PACKED_BYTES
     assert ("near.csv" in left.files, left.folders) == (True, {"big": Reason.UNNAMED})
 
 

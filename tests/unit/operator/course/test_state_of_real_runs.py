@@ -17,7 +17,7 @@ from faultlab.contract.member import PeerAddress
 from faultlab.contract.run import CutEdge, FaultRecord, RunEvent
 from faultlab.course.mechanism import Cycle, Logs, Panel, Schedule, Span, Table, Timeline
 from faultlab.history.operations import Operation
-from faultlab.load.dialects.postgres import Connection
+from faultlab.load.dialects.postgres import PostgresConnection
 from faultlab.load.workloads.contract import Invocation
 from faultlab.load.workloads.list_transactions import ListTransactions
 from faultlab_operator.course.schedule import FollowedTransactions
@@ -210,12 +210,12 @@ def test_the_sql_is_what_the_load_sends(
         sent.append(statement)
         return SimpleNamespace(code="", row=(b"f", None), unreplicated=False, changed=1)
 
-    monkeypatch.setattr(Connection, "_open", lambda *_: SimpleNamespace(execute=execute))
+    monkeypatch.setattr(PostgresConnection, "_open", lambda *_: SimpleNamespace(execute=execute))
     settings = TransactionSettings("serializable", pattern, for_update=for_update)
     config = SimpleNamespace(
         transactions=settings, options={}, reads="", members=(), ca_file="", server_name=""
     )
-    connection = Connection(PeerAddress("db-0", "", 0), 1, cast("Any", config), None, iter(()))
+    connection = PostgresConnection(PeerAddress("db-0", "", 0), 1, cast("Any", config), None, iter(()))
     keyspace = SimpleNamespace(numbered=lambda *_: "g", value=lambda: "v")
     workload = ListTransactions(cast("Any", keyspace), settings, random.Random(1))
     channel = SimpleNamespace(request=lambda *request: connection.request(*request).value)

@@ -47,7 +47,7 @@ for _ in sys.stdin:
 
 class Liar(Subject):
     def says(self) -> str:
-        return self._ask(b"\n").decode().strip()
+        return self._call(b"\n").decode().strip()
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ import aiohttp
 import msgspec
 
 from faultlab.contract.load import LoadStatus, LoadWindow
-from faultlab.contract.load_timeline import LabNews
+from faultlab.contract.load_timeline import LabUpdate
 from faultlab.contract.member import MemberEvent, RaftStatus
 from faultlab.contract.run import MemberView, RunSummary
 from faultlab_operator.common.times import format_time
@@ -33,7 +33,7 @@ class FakeHub:
         self._listeners: list[Callable[..., None]] = []
         self._hearing: list[Callable[[MemberEvent], None]] = []
         self.in_a_hurry: list[tuple[object, ...]] = []
-        self.sent: list[LabNews] = []
+        self.sent: list[LabUpdate] = []
         """What the load was told of the lab."""
         self.takes_news = True
 
@@ -65,7 +65,7 @@ class FakeHub:
     def reachable(self, _namespace: str, _name: str) -> bool:
         return self._load is not None
 
-    async def inform(self, _namespace: str, _name: str, news: LabNews) -> None:
+    async def inform(self, _namespace: str, _name: str, news: LabUpdate) -> None:
         if not self.takes_news:
             raise MemberUnreachable("the load answered 404")
         self.sent.append(news)

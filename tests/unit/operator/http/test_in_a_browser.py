@@ -12,7 +12,7 @@ import msgspec
 import pytest
 import pytest_asyncio
 
-from faultlab.contract.load_timeline import LabNews
+from faultlab.contract.load_timeline import LabUpdate
 from faultlab.contract.observatory import Lab as LabDocument
 from faultlab.contract.observatory import Mark, Member, System
 from faultlab.contract.ports import LOCUST_PORT
@@ -154,7 +154,7 @@ async def _tell(url: str) -> None:
     now_ms = time.time_ns() // 1_000_000
     system = System(now_ms, "RaftCluster/lab/demo", "RaftCluster", "lab", "demo", members=(Member("m-0"),))
     elected = Mark(now_ms, "LeaderElected", "m-0 was elected", of=system.id, member="m-0")
-    news = LabNews((LabDocument(now_ms, systems=(system,)), elected), "http://lab.test/")
+    news = LabUpdate((LabDocument(now_ms, systems=(system,)), elected), "http://lab.test/")
     async with aiohttp.ClientSession() as http, http.post(url, data=msgspec.json.encode(news)) as answer:
         assert answer.status == 202
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from faultlab.contract.observatory import TOKEN_HEADER, page_token
+from faultlab.contract.observatory import TOKEN_HEADER, derive_page_token
 from faultlab.contract.run_files import PUBLIC_REPORT_FILE, TOKEN_ONLY_FILES
 from faultlab_operator.http import tokens
 
@@ -14,7 +14,7 @@ from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.pages_lab import Lab
 
 KEY = "0123456789abcdef"
-WITH_TOKEN = {TOKEN_HEADER: page_token(KEY)}
+WITH_TOKEN = {TOKEN_HEADER: derive_page_token(KEY)}
 FILES = "/v1/runs/one/artifacts"
 
 
@@ -54,7 +54,7 @@ async def test_report_without_a_public_variant_is_refused(
 
 async def test_no_token_is_valid_before_the_key_is_known(page: aiohttp.ClientSession, lab: Lab) -> None:
     lab.key = ""
-    assert (await page.get(f"{FILES}/logs.json", headers={TOKEN_HEADER: page_token("")})).status == 503
+    assert (await page.get(f"{FILES}/logs.json", headers={TOKEN_HEADER: derive_page_token("")})).status == 503
 
 
 async def test_ticket_opens_one_run_until_it_expires(
@@ -80,7 +80,7 @@ async def test_page_with_the_token_opens_the_full_report(
     page: aiohttp.ClientSession, chromium: Browser, path: str
 ) -> None:
     origin = (await page.get("/healthz")).url.origin()
-    await chromium.open(f"{origin}/?first#token={page_token(KEY)}")
+    await chromium.open(f"{origin}/?first#token={derive_page_token(KEY)}")
     await chromium.until("sessionStorage.getItem('faultlab-token')")
     await chromium.open(f"{origin}{path}")
     link = "Object.assign(document.createElement('a'), {href: 'v1/runs/one/artifacts/report.html'})"

@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.contract.audits import Audit
-from faultlab.contract.users import Raised
+from faultlab.contract.users import ExceptionTally
 from faultlab_cli.runs import junit
 from faultlab_operator.common.pod_problems import Unready
 from faultlab_operator.runs.record import ABORTED, RunRecord
@@ -40,7 +40,10 @@ OUTAGE = between(BEGINS, HEALED, UNAVAILABLE)
 
 
 def audited(
-    *audits: Audit, service: Service = lambda *_: OK, expect: str = ERRORS, errors: tuple[Raised, ...] = ()
+    *audits: Audit,
+    service: Service = lambda *_: OK,
+    expect: str = ERRORS,
+    errors: tuple[ExceptionTally, ...] = (),
 ) -> Sample:
     made = with_report(service_run(service, expect), *errors)
     made.history[-1].value["audits"] = msgspec.to_builtins(audits)

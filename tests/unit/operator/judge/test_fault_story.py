@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from faultlab.contract.facts.stores import Fencing
 from faultlab.contract.run import CutEdge
-from faultlab.history.operations import UNEQUAL
+from faultlab.history.operations import CAS_MISMATCH
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.report.page import render_report
 
@@ -72,7 +72,7 @@ def test_failures_on_one_side_are_reported_although_writes_went_on(tmp_path: Pat
     assert "Some writes kept succeeding: the longest gap between two was 40 ms." in verdict.story
 
 
-@pytest.mark.parametrize(("error", "failed"), [(UNEQUAL, False), ("SESSIONEXPIRED", True)])
+@pytest.mark.parametrize(("error", "failed"), [(CAS_MISMATCH, False), ("SESSIONEXPIRED", True)])
 def test_a_cas_counts_as_failed_only_if_it_was_refused(tmp_path: Path, error: str, failed: bool) -> None:
     made = short_run(cut_edges=cut("01"))
     cas = replace(made.history[0], process=1, f="cas", value=[-1, -2], time=2 * S)

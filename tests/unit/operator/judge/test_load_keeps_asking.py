@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from faultlab.contract.locustfile.left_behind import Miss, Reason
-from faultlab.contract.users import USER_STOPPED, FailedAtEnd, Raised, UserClass, UsersReport
+from faultlab.contract.users import USER_STOPPED, ExceptionTally, FailedAtEnd, UserClass, UsersReport
 from faultlab.history.events import Event
 
 from tests.unit.operator.judge.sample import MS, S, Sample, at
@@ -197,14 +197,14 @@ def test_an_error_status_that_the_file_fails_in_its_own_words_is_still_one(tmp_p
     assert verdict_of(tmp_path, service, ERRORS, failures=["status"]).verdict == "Fail"
 
 
-def raised(first_ns: int, last_ns: int = 0, **fields: Any) -> Raised:
-    entry = Raised(
+def raised(first_ns: int, last_ns: int = 0, **fields: Any) -> ExceptionTally:
+    entry = ExceptionTally(
         "KeyError", "locustfile.py", 19, "'KEY'", "Buyer.order", "nothing", first_ns, last_ns or first_ns
     )
     return msgspec.structs.replace(entry, **fields)
 
 
-def with_report(made: Sample, *exceptions: Raised, completed: bool = True, **users: int) -> Sample:
+def with_report(made: Sample, *exceptions: ExceptionTally, completed: bool = True, **users: int) -> Sample:
     buyers = msgspec.structs.replace(UserClass("Buyer", started=10, running=10), **users)
     report = UsersReport((buyers,), exceptions, ("Buyer.order",) * completed)
     made.history.append(Event("nemesis", "info", "users", None, msgspec.to_builtins(report), 2 * ENDS))
@@ -283,7 +283,7 @@ BROKEN = "the load was already broken before any fault: "
 )
 def test_exceptions_that_cost_a_part_of_the_load_rule_out_a_pass(
     tmp_path: Path,
-    exception: Raised,
+    exception: ExceptionTally,
     settings: dict[str, Any],
     of_sound: str,
     of_weak: str,

@@ -39,7 +39,7 @@ def _write(made: Sample, member: str, at_ns: int, value: int) -> None:
 
 
 def _read(made: Sample, member: str, at_ns: int, values: Iterable[int]) -> None:
-    shown = Intervals.of(values)
+    shown = Intervals.from_values(values)
     if made.record.workload == "set":
         result = {"count": len(shown), "ranges": shown.ranges(), "repeated": []}
         _operation(made, member, at_ns, "read", "set", None, result)

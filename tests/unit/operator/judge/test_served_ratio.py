@@ -3,7 +3,7 @@
 import pytest
 
 from faultlab.history.events import Event
-from faultlab.history.operations import UNEQUAL, pair_events
+from faultlab.history.operations import CAS_MISMATCH, pair_events
 from faultlab_operator.judge.served_ratio import share_served
 
 
@@ -23,7 +23,7 @@ OK, BUSY = ("write", "ok", None), ("write", "fail", "BUSY m-0 serves 300 operati
 def test_it_is_what_was_answered_of_all_that_was_due() -> None:
     assert share(OK, BUSY) == 0.5
     assert share(OK, BUSY, missed=2) == 0.25
-    assert share(BUSY, ("cas", "fail", UNEQUAL), ("write", "info", "no answer"), OK) == 0.5
+    assert share(BUSY, ("cas", "fail", CAS_MISMATCH), ("write", "info", "no answer"), OK) == 0.5
 
 
 def test_the_final_read_is_no_load_and_without_refusals_for_want_of_capacity_there_is_no_number() -> None:

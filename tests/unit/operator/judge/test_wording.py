@@ -11,7 +11,7 @@ import msgspec
 from rich.console import Console
 
 from faultlab.contract.member import MemberEvent
-from faultlab.contract.wording import worded
+from faultlab.contract.wording import add_missing_message
 from faultlab_cli.runs.event_log import EventLog
 from faultlab_operator.runs.record import read_run_events
 from faultlab_operator.runs.recorder import Recorder
@@ -21,7 +21,7 @@ RELEASED = Path(__file__).parent / "released"
 
 def released_events() -> list[MemberEvent]:
     return [
-        worded(msgspec.json.decode(line, type=MemberEvent))
+        add_missing_message(msgspec.json.decode(line, type=MemberEvent))
         for line in (RELEASED / "member.ndjson").read_bytes().splitlines()
     ]
 
@@ -48,7 +48,7 @@ def test_a_terminal_shows_of_a_released_run_what_that_release_showed() -> None:
 
 def test_a_members_own_words_and_weight_stay(tmp_path: Path) -> None:
     event = msgspec.structs.replace(released_events()[0], message="I am here", weight="news")
-    assert worded(event) is event
+    assert add_missing_message(event) is event
     recorder = Recorder(tmp_path)
     recorder.add_member_event(event)
     recorder.close()

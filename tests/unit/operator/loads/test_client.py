@@ -10,7 +10,7 @@ import yaml
 
 from faultlab.contract.load import LoadConfig, LoadStatus, LoadWindow
 from faultlab.contract.own_client import CLIENT_WORKLOADS
-from faultlab.contract.run import who_leads
+from faultlab.contract.run import find_leader
 from faultlab_cli.errors import CliError
 from faultlab_cli.own_client.new import starter_files
 from faultlab_cli.simulated.admission import Admission
@@ -84,7 +84,7 @@ async def test_the_leader_is_whom_the_load_names_if_that_is_a_member(
         status = LoadStatus("mine", "running", 0, 0, 0, 0, 1, window, 0, "", 0, leaders=dict(views))
         monkeypatch.setattr(lab.services.loads, "status", lambda *_, status=status: status)
         seen = await lab.services.members.refresh(shop.KEY)
-        assert who_leads(seen) == leader
+        assert find_leader(seen) == leader
         assert all(view.status and view.status.ready == bool(leader) for view in seen.values())
 
 

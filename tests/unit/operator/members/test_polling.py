@@ -10,7 +10,7 @@ import aiohttp
 import pytest
 
 from faultlab.contract.member import MemberEvent, MemberStatus
-from faultlab.contract.run import who_leads
+from faultlab.contract.run import find_leader
 from faultlab_operator.core import Key
 from faultlab_operator.members import MembersHub
 from faultlab_operator.members.changes import Changes, present
@@ -79,11 +79,11 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
         seen.clear()
         store.silent = {"store-0"}
         await until(lambda: not hub.statuses(STORE)["store-0"].reachable)
-        assert (seen, hub.settled(STORE), who_leads(hub.statuses(STORE))) == ([], False, None)
+        assert (seen, hub.settled(STORE), find_leader(hub.statuses(STORE))) == ([], False, None)
         store.primary = "store-1"
         await until(lambda: len(seen) == 2)
         assert event_messages() == ["store-1 is now the primary", "store-2 follows store-1"]
-        assert who_leads(hub.statuses(STORE)) == "store-1"
+        assert find_leader(hub.statuses(STORE)) == "store-1"
         seen.clear()
         store.silent, store.starts = set(), {"store-0": 3}
         await until(lambda: hub.settled(STORE) and len(seen) == 2)

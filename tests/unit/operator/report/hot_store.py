@@ -4,7 +4,7 @@ import msgspec
 
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import RunEvent
-from faultlab.contract.sharding import LoadPicture
+from faultlab.contract.sharding import LoadSample
 
 S = 1_000_000_000
 NODES = 4
@@ -51,6 +51,6 @@ def hot_store(*, cured: bool, shards: int = 16, until_s: int = 26, hot_from_s: i
             for node in range(NODES)
         }
         loads = {name: min(load, CAPACITY) for name, load in loads.items()}
-        picture = msgspec.json.encode(LoadPicture(nodes, loads, led)).decode()
+        picture = msgspec.json.encode(LoadSample(nodes, loads, led)).decode()
         tell("LoadSeen", second * S + second * 11_000_000, "sees that somebody serves most", picture)
     return events

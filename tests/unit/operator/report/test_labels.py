@@ -9,7 +9,7 @@ import pytest
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.replay.proofs import proofs_of
 from faultlab_operator.replay.values import in_words
-from faultlab_operator.report.evidence import describe
+from faultlab_operator.report.evidence import describe_operation
 from faultlab_operator.report.time_axis import LETTER, WIDTH, Band, TimeAxis, chart
 
 ORDER = {"order": "69280374-o0-19", "item": "mug", "units": 2}
@@ -68,4 +68,4 @@ def test_refused_operations_get_no_bars_within_which_they_took_effect() -> None:
     ]
     assert not refused.operations
     assert refused.events[0].message.endswith("(c0), which was refused after 2.0 s: a row is locked")
-    assert describe(ordered("fail")) == "order 69280374-o0-19 (item mug, units 2) (failed)"
+    assert describe_operation(ordered("fail")) == "order 69280374-o0-19 (item mug, units 2) (failed)"

@@ -13,7 +13,7 @@ import pytest
 from msgspec.structs import replace
 from rich.console import Console
 
-from faultlab.contract.lesson import Figure, Lesson, Remedy
+from faultlab.contract.lesson import Figure, Remedy, Summary
 from faultlab.contract.observatory import Run
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_cli.runs import job_summary, junit
@@ -27,7 +27,7 @@ from faultlab_operator.report.page import render_report
 from tests.unit.operator.judge.short_run import short_run
 
 COMMAND = "faultlab run a-scenario-with-a-long-name --set replication=quorum --set load.users=30 --set a=b"
-LESSON = Lesson(
+LESSON = Summary(
     "A failover loses writes",
     "shown",
     "Shown, as intended: 68 writes were lost.",
@@ -180,7 +180,7 @@ def test_a_red_test_case_begins_with_the_lesson(verdict: VerdictDocument) -> Non
 def test_no_text_of_a_lesson_becomes_markup(run: RecordedRun, verdict: VerdictDocument) -> None:
     text = '"><u>[/bold]|'
     remedies, figures = (Remedy(text, text),), (Figure(text, text, 1),)
-    lesson = Lesson(text, "shown", text, text, (), (text,), text, remedies, text, figures)
+    lesson = Summary(text, "shown", text, text, (), (text,), text, remedies, text, figures)
     hostile = replace(verdict, lesson=lesson)
     assert "<u>" not in render_report(run, hostile)
     assert terminal(run, hostile).count(text) == 9

@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 from rich.console import Console
 
-from faultlab.contract.lesson import Figure, Lesson
+from faultlab.contract.lesson import Figure, Summary
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.comparison import compare, compare_lessons
 from faultlab_cli.terminal.documents import Output
@@ -24,11 +24,11 @@ Runs = list[tuple[str, Path]]
 LATENCY = Figure("latency", "Median read", 2, "ms")
 STALE = Figure("staleReads", "Stale reads", 597, harm=True)
 LESSONS = {
-    "as it is": Lesson("Quorums", "shown", "Reads were stale.", figures=(STALE, LATENCY)),
-    "R=2": Lesson(
+    "as it is": Summary("Quorums", "shown", "Reads were stale.", figures=(STALE, LATENCY)),
+    "R=2": Summary(
         "Quorums", "prevented", "None was.", figures=(replace(LATENCY, value=85), replace(STALE, value=0))
     ),
-    "<u>[/all]": Lesson("Quorums", "held", "All was well.", figures=(replace(LATENCY, value=1200),)),
+    "<u>[/all]": Summary("Quorums", "held", "All was well.", figures=(replace(LATENCY, value=1200),)),
 }
 
 

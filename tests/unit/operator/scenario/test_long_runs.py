@@ -55,7 +55,7 @@ def test_a_run_on_disk_gets_the_same_verdict_and_replay(
     in_memory, messages = judged(), list[str]()
     monkeypatch.setattr(limits, "IN_MEMORY_BYTES", 0)
     monkeypatch.setattr(progress, "INTERVAL_S", 0)
-    with progress.showing_progress(messages.append):
+    with progress.show_progress(messages.append):
         assert judged() == in_memory
         assert any(message.startswith("looking for lost writes: ") for message in messages)
         messages.clear()

@@ -11,7 +11,7 @@ import pytest
 
 from faultlab.contract.load import LoadStatus, LoadWindow, MemberOutcomes
 from faultlab.contract.run import MemberView
-from faultlab.load.recorder import Recorder
+from faultlab.load.recorder import HistoryRecorder
 from faultlab.load.stats.members import merge_outcomes
 from faultlab.load.workloads.contract import Invocation
 from faultlab_operator.common.times import NS_PER_S, format_time
@@ -42,7 +42,7 @@ class Store:
     def __init__(self, errors: dict[str, str | None], path: Path | None = None, **views: MemberView) -> None:
         self.now_ns = 0
         self.load_changes: dict[str, Any] = {}
-        self.recorder = Recorder(None, worker=0, start_ns=0, clock=lambda: self.now_ns)
+        self.recorder = HistoryRecorder(None, worker=0, start_ns=0, clock=lambda: self.now_ns)
         self.monitor = ServingMonitor(path)
         self.send(errors)
         self.observe([], views)

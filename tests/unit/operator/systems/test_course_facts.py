@@ -7,8 +7,8 @@ from typing import Any, cast
 from faultlab.contract.facts import Facts
 from faultlab.contract.facts.byzantine import Decision, Lying
 from faultlab.contract.facts.common import Campaign, StatusSample
-from faultlab.contract.facts.sharding import LoadPicture
-from faultlab.contract.facts.shop import Doubt, OffsetJump, Resolution
+from faultlab.contract.facts.sharding import LoadSample
+from faultlab.contract.facts.shop import InDoubt, OffsetJump, Resolution
 from faultlab.contract.run import RunEvent
 from faultlab.course.facts.clients import client_facts
 from faultlab.course.run import Value
@@ -101,7 +101,7 @@ def test_a_shops_steps_show_the_first_odd_reply_of_each_kind_since_the_fault() -
 
 def test_a_nodes_caption_is_its_share_of_the_load_before_the_final_read() -> None:
     events = [
-        event(at_ns, "a", "LoadSeen", facts=LoadPicture({"a": load, "b": 10}, {}, {}))
+        event(at_ns, "a", "LoadSeen", facts=LoadSample({"a": load, "b": 10}, {}, {}))
         for at_ns, load in ((1, 10), (5, 30), (9, 10))
     ]
     write = Operation(0, 0, "write", "k", "v", None, "ok", 7, 8)
@@ -122,9 +122,9 @@ def test_the_steps_of_paxos_show_a_value_that_stays_and_one_that_replaces_it() -
 
 def test_only_the_longest_doubt_gets_steps() -> None:
     events = [
-        event(11, "a", "InDoubt", facts=Doubt("long", ())),
-        event(12, "b", "InDoubt", facts=Doubt("long", ())),
-        event(13, "a", "InDoubt", facts=Doubt("short", ())),
+        event(11, "a", "InDoubt", facts=InDoubt("long", ())),
+        event(12, "b", "InDoubt", facts=InDoubt("long", ())),
+        event(13, "a", "InDoubt", facts=InDoubt("short", ())),
         event(14, "a", "DoubtResolved", facts=Resolution("short", False)),
         event(18, "a", "DoubtResolved", facts=Resolution("long", False)),
         event(19, "b", "DoubtResolved", facts=Resolution("long", False)),

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from faultlab.checker import check
-from faultlab.checker.order import certain_times
+from faultlab.checker.order import tighten_uncertain_times
 from faultlab.history import Event, Operation, pair_events
 
 from tests.support.budget import budget, seeds
@@ -227,7 +227,9 @@ def test_random_histories_and_their_windows(
         assert is_right(found.result, right_verdict(model, operations), kind), f"seed {seed}: {events}"
         if found.result == "invalid":
             assert not brute_force(model, found.window), f"seed {seed}: the window of {events} has an order"
-            assert all(operation in certain_times(operations) for operation in found.window), f"seed {seed}"
+            assert all(operation in tighten_uncertain_times(operations) for operation in found.window), (
+                f"seed {seed}"
+            )
     assert seen == {"valid", "invalid", "unknown"}
 
 

@@ -7,15 +7,15 @@ from typing import Any
 import pytest
 
 from faultlab.checker import MODELS, check
-from faultlab.checker.possible_values import Course, course
+from faultlab.checker.possible_values import ValueTrace, trace_possible_values
 from faultlab.history import Event
 from faultlab.history.operations import pair_events
 
 History = Callable[..., list[Event]]
 
 
-def course_of(model: str, events: list[Event]) -> Course | None:
-    return course(MODELS[model], pair_events(events), from_start=True)
+def course_of(model: str, events: list[Event]) -> ValueTrace | None:
+    return trace_possible_values(MODELS[model], pair_events(events), from_start=True)
 
 
 def test_a_stale_read_is_stuck_where_only_the_newer_value_is_left(history: History) -> None:
@@ -60,7 +60,7 @@ def test_an_answer_is_stuck_exactly_where_there_is_no_order(seed: int, history: 
 def test_nothing_need_be_known_of_what_was_before(history: History) -> None:
     """The first write may have been under way already, so it says nothing of what is there."""
     events = history((0, "write", 7, 0, 3), (1, "read", 1, 2, 4), (1, "read", 2, 5, 6))
-    found = course(MODELS["register"], pair_events(events), from_start=False)
+    found = trace_possible_values(MODELS["register"], pair_events(events), from_start=False)
     assert found is not None
     assert '"anything"' in found.stretches[0].states
     assert found.stuck.result == 2

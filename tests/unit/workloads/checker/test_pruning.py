@@ -19,7 +19,7 @@ SEEDS = 60
 def test_a_pruned_history_gets_the_answers_of_the_whole(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(check.__globals__, "IN_MEMORY", 0)
     monkeypatch.setattr(buckets, "MAX_GROUP_BUCKETS", 1)
-    monkeypatch.setattr(pruning, "LARGE", 100)
+    monkeypatch.setattr(pruning, "MAX_UNPRUNED_OPERATIONS", 100)
     monkeypatch.setattr(pruning, "SEGMENT_EVENTS", 30)
     pruned: Counter[str] = Counter()
     for seed in range(SEEDS):
@@ -35,7 +35,7 @@ def test_a_pruned_history_gets_the_answers_of_the_whole(monkeypatch: pytest.Monk
         assert lost_writes.staleness(table) == lost_writes.staleness(operations), seed
         assert lost_writes.check_durability(table) == lost_writes.check_durability(operations), seed
         assert lost_writes.check_durability(table).staleness == lost_writes.staleness(operations), seed
-        view = pruning.Pruned(table.keyed, 1)
+        view = pruning.PrunedBuckets(table.keyed, 1)
         assert len(view.load(0)) == view.sizes[0]
         pruned[whole.result] += view.sizes[0] < 150
     assert min(pruned["valid"], pruned["invalid"]) > SEEDS // 8

@@ -8,10 +8,10 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.checker import MODELS, check, rounds, window
-from faultlab.checker.order import in_order_of_lines
+from faultlab.checker.order import rank_by_line_order
 from faultlab.checker.partition import partition
 from faultlab.checker.search.direct import prove_registers
-from faultlab.checker.search.witness import accesses_of, walk_finds_order
+from faultlab.checker.search.witness import to_accesses, walk_finds_order
 from faultlab.checker.search.zones import zones_have_order
 from faultlab.history import Event, HistoryError, buckets, pair_events
 from faultlab.history.synthetic import Workload, generate
@@ -47,8 +47,8 @@ def test_zones_are_exact_and_the_walk_is_sound(values: int | None) -> None:
     seen: Counter[object] = Counter()
     for seed in range(SEEDS):
         [(_, part)] = partition(pair_events(damaged(seed, 4 + seed % 12, values=values)), MODEL)
-        part = sorted(in_order_of_lines(part), key=lambda operation: operation.start)
-        right, accesses = MODEL.search(part).run(10**6, float("inf")), accesses_of(part)
+        part = sorted(rank_by_line_order(part), key=lambda operation: operation.start)
+        right, accesses = MODEL.search(part).run(10**6, float("inf")), to_accesses(part)
         assert accesses is not None
         assert zones_have_order(accesses) in ((right, None) if values else (right,)), seed
         seen[right, walk_finds_order(accesses)] += 1
@@ -115,7 +115,7 @@ def test_runs_of_lone_operations_change_no_verdict(
 def on_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     """Every stream goes to disk, in several batches, and keys share buckets."""
     monkeypatch.setitem(check.__globals__, "IN_MEMORY", 0)
-    monkeypatch.setattr(buckets, "BATCH", 7)
+    monkeypatch.setattr(buckets, "BATCH_SIZE", 7)
     monkeypatch.setattr(buckets, "MAX_GROUP_BUCKETS", 3)
 
 
@@ -159,7 +159,7 @@ def test_hard_buckets_get_more_rounds_until_a_limit(monkeypatch: pytest.MonkeyPa
 
 
 def test_a_long_key_gets_a_small_window(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(window, "_LONG", 500)
+    monkeypatch.setattr(window, "_LONG_PARTITION", 500)
     monkeypatch.setattr(window, "_LONG_STRETCH", 256)
     events = generate(Workload(1500, processes=3, keys=1), 1)
     reads = [event for event in events if (event.f, event.type) == ("read", "ok")]

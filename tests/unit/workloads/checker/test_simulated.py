@@ -13,16 +13,16 @@ import pytest
 from faultlab.checker import MODELS, check
 from faultlab.checker.partition import partition
 from faultlab.history import Event, pair_events
-from faultlab.history.synthetic import Workload, counter, generate, string
+from faultlab.history.synthetic import Workload, apply_to_counter, apply_to_string, generate
 
 WORKLOADS: dict[str, tuple[str, Workload]] = {
     "each value once": ("cas-register", Workload(operations=600, processes=8, keys=3, info=0.05)),
     "few values": ("cas-register", Workload(operations=600, processes=8, keys=3, info=0.05, values=4)),
-    "strings": ("append", Workload(operations=400, processes=6, keys=2, info=0.03, apply=string,
+    "strings": ("append", Workload(operations=400, processes=6, keys=2, info=0.03, apply=apply_to_string,
                                    weights={"get": 40, "append": 50, "put": 10})),
-    "appends only": ("append", Workload(operations=400, processes=6, keys=2, info=0.03, apply=string,
+    "appends only": ("append", Workload(operations=400, processes=6, keys=2, info=0.03, apply=apply_to_string,
                                         weights={"get": 40, "append": 60})),
-    "commands": ("kv", Workload(operations=400, processes=6, keys=3, info=0.03, apply=counter,
+    "commands": ("kv", Workload(operations=400, processes=6, keys=3, info=0.03, apply=apply_to_counter,
                                 weights={"get": 40, "set": 30, "incr": 20, "del": 10})),
 }  # fmt: skip
 
@@ -99,7 +99,7 @@ def test_an_answer_from_nowhere_is_found_in_every_model(name: str) -> None:
 def test_a_lost_append_and_a_double_count_are_shown_small() -> None:
     weights = {"get": 50.0, "incr": 50.0}
     counted = generate(
-        Workload(operations=400, processes=5, keys=1, info=0.0, apply=counter, weights=weights), 3
+        Workload(operations=400, processes=5, keys=1, info=0.0, apply=apply_to_counter, weights=weights), 3
     )
     number = [n for n, e in enumerate(counted) if e.type == "ok" and e.f == "incr"][100]
     found = check(changed(counted, number, counted[number].value + 1), "kv")

@@ -12,9 +12,16 @@ import pytest
 
 from faultlab.checker import MODELS
 from faultlab.checker.partition import partition
-from faultlab.checker.window import since, until
+from faultlab.checker.window import cut_after, cut_before
 from faultlab.history import Operation, pair_events
-from faultlab.history.synthetic import Apply, Workload, counter, generate, register, string
+from faultlab.history.synthetic import (
+    Apply,
+    Workload,
+    apply_to_counter,
+    apply_to_register,
+    apply_to_string,
+    generate,
+)
 
 from tests.support.budget import seeds
 
@@ -23,26 +30,26 @@ pytestmark = pytest.mark.slow
 
 def listed(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
     """A list as the lab's load records it: an empty one is read as null."""
-    state, answer, succeeded = string(state, "get" if f == "read" else f, argument)
+    state, answer, succeeded = apply_to_string(state, "get" if f == "read" else f, argument)
     return state, answer or None, succeeded
 
 
 def counted(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
     """A counter as the lab's load records it."""
-    return counter(state, "get" if f == "read" else f, argument)
+    return apply_to_counter(state, "get" if f == "read" else f, argument)
 
 
 BASE = Workload(operations=40, processes=5, keys=1, info=0.15)
 KINDS: dict[str, tuple[str, Apply, int | None, dict[str, float]]] = {
-    "each value once": ("cas-register", register, None, {"read": 50, "write": 30, "cas": 20}),
-    "few values": ("cas-register", register, 3, {"read": 40, "write": 30, "cas": 30}),
-    "strings": ("append", string, None, {"get": 45, "append": 40, "put": 15}),
-    "strings of few letters": ("append", string, 2, {"get": 45, "append": 40, "put": 15}),
-    "commands": ("kv", counter, None, {"get": 40, "set": 30, "incr": 20, "del": 10}),
-    "commands with few values": ("kv", counter, 3, {"get": 30, "set": 20, "incr": 30, "del": 20}),
+    "each value once": ("cas-register", apply_to_register, None, {"read": 50, "write": 30, "cas": 20}),
+    "few values": ("cas-register", apply_to_register, 3, {"read": 40, "write": 30, "cas": 30}),
+    "strings": ("append", apply_to_string, None, {"get": 45, "append": 40, "put": 15}),
+    "strings of few letters": ("append", apply_to_string, 2, {"get": 45, "append": 40, "put": 15}),
+    "commands": ("kv", apply_to_counter, None, {"get": 40, "set": 30, "incr": 20, "del": 10}),
+    "commands with few values": ("kv", apply_to_counter, 3, {"get": 30, "set": 20, "incr": 30, "del": 20}),
     "lists": ("mixed", listed, None, {"read": 45, "append": 55}),
     "counters": ("mixed", counted, None, {"read": 45, "incr": 55}),
-    "register commands": ("kv", counter, 3, {"get": 50, "set": 50}),
+    "register commands": ("kv", apply_to_counter, 3, {"get": 50, "set": 50}),
 }
 
 
@@ -59,7 +66,7 @@ def test_every_prefix_keeps_its_order(kind: str) -> None:
     for seed in seeds(3):
         model, part = valid_part(kind, seed)
         for end in sorted(operation.end for operation in part if operation.end is not None):
-            found = MODELS[model].search(until(MODELS[model], part, end)).run(100_000, math.inf)
+            found = MODELS[model].search(cut_after(MODELS[model], part, end)).run(100_000, math.inf)
             assert found is True, f"seed {seed}, until {end}"
 
 
@@ -69,7 +76,7 @@ def test_every_tail_keeps_an_order_from_some_state(kind: str) -> None:
     for seed in seeds(3):
         model, part = valid_part(kind, seed)
         for end in sorted(operation.end for operation in part if operation.end is not None):
-            searches = MODELS[model].searches_from_any(since(MODELS[model], part, end))
+            searches = MODELS[model].searches_from_any_state(cut_before(MODELS[model], part, end))
             assert searches is not None
             found = any(search.run(100_000, math.inf) for search in searches)
             assert found, f"seed {seed}, since {end}"

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from faultlab.contract.spreadsheets import without_formulas
+from faultlab.contract.spreadsheets import neutralize_formulas
 
 from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
@@ -30,9 +30,9 @@ def _rows(table: bytes) -> list[list[str]]:
 def test_text_is_escaped_once_and_numbers_stay(name: str, written: str) -> None:
     table = io.StringIO()
     csv.writer(table).writerows([["Name", "Min Response Time", "Other"], [name, "-0.5", "-1+1"]])
-    escaped = without_formulas(table.getvalue().encode())
+    escaped = neutralize_formulas(table.getvalue().encode())
     assert _rows(escaped)[1] == [written, "-0.5", "'-1+1"]
-    assert without_formulas(escaped) == escaped
+    assert neutralize_formulas(escaped) == escaped
 
 
 @pytest.mark.slow

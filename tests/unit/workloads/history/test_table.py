@@ -14,27 +14,33 @@ import pytest
 from faultlab.history import Operation, buckets, pair_events
 from faultlab.history.parallel import parallel_map
 from faultlab.history.synthetic import Workload, generate
-from faultlab.history.table import OperationTable, around, between, by_key, without
+from faultlab.history.table import (
+    OperationTable,
+    exclude_operations,
+    group_by_key,
+    select_active_between,
+    select_started_between,
+)
 
 S = 10**9
 
 
 @pytest.fixture(autouse=True)
 def small_batches(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(buckets, "BATCH", 200)
+    monkeypatch.setattr(buckets, "BATCH_SIZE", 200)
 
 
 @pytest.mark.parametrize("hidden", [slice(0), slice(20, 90)])
 def test_a_table_equals_its_list(hidden: slice) -> None:
     everything = pair_events(generate(Workload(500, duration_ns=S), 1))
-    table = without(OperationTable(reversed(everything)), everything[hidden])
-    listed = without(everything, everything[hidden])
+    table = exclude_operations(OperationTable(reversed(everything)), everything[hidden])
+    listed = exclude_operations(everything, everything[hidden])
     assert (len(table), list(table), list(reversed(table))) == (len(listed), listed, listed[::-1])
     assert (table[0], table[-1], table[10:200:3]) == (listed[0], listed[-1], listed[10:200:3])
-    assert dict(by_key(table)) == dict(by_key(listed))
+    assert dict(group_by_key(table)) == dict(group_by_key(listed))
     start, end = listed[200].start, listed[260].start
-    assert list(between(table, start, end)) == listed[200:260]
-    near = {op.index for op in around(table, start, end)}
+    assert list(select_started_between(table, start, end)) == listed[200:260]
+    near = {op.index for op in select_active_between(table, start, end)}
     assert {op.index for op in listed if op.start <= end and (op.completed or 0) >= start} <= near
     assert len(near) < len(listed)
     with pytest.raises(IndexError):

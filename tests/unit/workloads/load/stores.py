@@ -13,8 +13,8 @@ from faultlab.contract.load import Keys, LoadConfig
 from faultlab.contract.member import PeerAddress
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
-from faultlab.load.client import Client
-from faultlab.load.worker import Worker, history_path
+from faultlab.load.client import LoadClient
+from faultlab.load.worker import StoreWorker, history_path
 
 from tests.support.free_ports import free_ports
 from tests.support.polling import wait_until
@@ -74,13 +74,13 @@ class Load:
         settings = {"keys": Keys(3), "operation_timeout_ms": 20_000, **settings}
         config = LoadConfig("demo", addresses, data_dir=str(folder), **settings)
         self._history = history_path(str(folder), 0)
-        self.worker = Worker(config, number=0, workers=1, start_ns=time.monotonic_ns(), sleep=time.sleep)
+        self.worker = StoreWorker(config, number=0, workers=1, start_ns=time.monotonic_ns(), sleep=time.sleep)
         self.clients = [self.worker.new_client() for _ in range(users or len(addresses))]
 
     def each(self, operations: int) -> None:
         """Every client performs so many, all at a time."""
 
-        def work(client: Client) -> None:
+        def work(client: LoadClient) -> None:
             for _ in range(operations):
                 self.worker.run_one(client)
 

@@ -9,9 +9,9 @@ import pytest
 from faultlab.contract.load import Arrival, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history.reading import read_events
-from faultlab.load.client import Client, Connected
+from faultlab.load.client import LoadClient, MemberConnection
 from faultlab.load.dialects.contract import Reply
-from faultlab.load.worker import Worker, history_path
+from faultlab.load.worker import StoreWorker, history_path
 
 MEMBERS = tuple(PeerAddress(f"m-{index}", f"h{index}", 6379, 7000) for index in range(3))
 SECOND = 1_000_000_000
@@ -47,7 +47,7 @@ class Answering:
         self.took_ns = took_ns
         self.stops = False
 
-    def connect(self, _member: PeerAddress, _timeout_s: float) -> Connected:
+    def connect(self, _member: PeerAddress, _timeout_s: float) -> MemberConnection:
         return self
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
@@ -61,14 +61,14 @@ class Answering:
         """Nothing is kept."""
 
 
-def _worker(path: Path, clock: Clock, member: Answering, arrival: Arrival) -> Worker:
+def _worker(path: Path, clock: Clock, member: Answering, arrival: Arrival) -> StoreWorker:
     config = LoadConfig("demo", MEMBERS, arrival=arrival, mix=Mix(0, 1), data_dir=str(path))
-    return Worker(
+    return StoreWorker(
         config, number=0, workers=1, start_ns=0, sleep=clock.sleep, clock=clock, connect=member.connect
     )
 
 
-def _homes(worker: Worker, clients: list[Client], path: Path) -> Counter[str | None]:
+def _homes(worker: StoreWorker, clients: list[LoadClient], path: Path) -> Counter[str | None]:
     """Where the next operation of each goes."""
     for client in clients:
         worker.run_one(client)
@@ -95,7 +95,7 @@ def test_a_client_that_waits_for_a_far_turn_hears_of_a_higher_rate(tmp_path: Pat
     worker = _worker(tmp_path, clock, Answering(clock), Arrival("constantRate", 0.1))
     client = worker.new_client()
     worker.run_one(client)
-    clock.at[2 * SECOND] = lambda: worker.follow(100.0)
+    clock.at[2 * SECOND] = lambda: worker.reset_rate(100.0)
     worker.run_one(client)
     assert 2 * SECOND <= clock.now < 2.5 * SECOND
 
@@ -128,7 +128,7 @@ def test_the_pace_is_that_of_the_load_as_it_is_now(tmp_path: Path) -> None:
     assert pace.seconds == 3
     assert pace.operations_per_second == pytest.approx(50, rel=0.05)
     assert (pace.p50_ms or 0) > 900
-    worker.follow(40.0)
+    worker.reset_rate(40.0)
     assert worker.pace() is None
     while clock.now < 9 * SECOND:
         worker.run_one(client)

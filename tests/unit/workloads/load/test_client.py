@@ -12,11 +12,11 @@ from faultlab.contract.load import Keys, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
-from faultlab.load.client import Client
+from faultlab.load.client import LoadClient
 from faultlab.load.dialects.contract import Connect, Reply
-from faultlab.load.dialects.faultlab import over_tcp
-from faultlab.load.mixture import Mixture
-from faultlab.load.recorder import Recorder
+from faultlab.load.dialects.faultlab import connect_over_tcp
+from faultlab.load.mixture import WorkloadMix
+from faultlab.load.recorder import HistoryRecorder
 from faultlab.load.workloads.contract import Invocation
 
 from tests.unit.workloads.load.fake_member import in_session, meta, serving
@@ -31,7 +31,7 @@ class Patient:
 
     def __init__(self, silent_port: int, member: PeerAddress, _timeout_s: float) -> None:
         self._silent = member.client_port == silent_port
-        self._connection = over_tcp(member, TIMEOUT_S)
+        self._connection = connect_over_tcp(member, TIMEOUT_S)
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
         unanswered = self._silent and command[0] != "SESSION"
@@ -53,16 +53,18 @@ class Lab:
         *,
         retry_limit_s: float = 0.0,
         sessions: bool = True,
-        connect: Connect = over_tcp,
+        connect: Connect = connect_over_tcp,
         **timing: Any,
     ) -> None:
         """The client is at home at m-0 on `port`; redirects may name m-1, ... on `other_ports`."""
         self.path = path / "history.ndjson"
-        self.recorder = Recorder(self.path, worker=0, start_ns=time.monotonic_ns(), clock=time.monotonic_ns)
-        self.mixture = Mixture(Mix(), Keys(), seed=1, worker=0)
+        self.recorder = HistoryRecorder(
+            self.path, worker=0, start_ns=time.monotonic_ns(), clock=time.monotonic_ns
+        )
+        self.mixture = WorkloadMix(Mix(), Keys(), seed=1, worker=0)
         ports = (port, *other_ports)
         members = [PeerAddress(f"m-{at}", "127.0.0.1", client_port=each) for at, each in enumerate(ports)]
-        self.client = Client(
+        self.client = LoadClient(
             members[0],
             self.recorder,
             self.mixture,

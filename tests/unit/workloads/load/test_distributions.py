@@ -7,14 +7,14 @@ from typing import get_args
 
 import pytest
 
-from faultlab.contract.load import MOST_NEW_KEYS, Distribution, Keys, LoadConfig, Mix
+from faultlab.contract.load import MAX_SEQUENTIAL_KEYS, Distribution, Keys, LoadConfig, Mix
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
 from faultlab.load import final_read
 from faultlab.load.distributions import DISTRIBUTIONS
-from faultlab.load.main import problem_of
-from faultlab.load.mixture import Mixture
-from faultlab.load.worker import Worker, history_path
+from faultlab.load.main import find_config_problem
+from faultlab.load.mixture import WorkloadMix
+from faultlab.load.worker import StoreWorker, history_path
 from faultlab.load.workloads.contract import Invocation
 
 from tests.unit.workloads.load.test_same_operations import MEMBERS, Members
@@ -23,7 +23,7 @@ READS, WRITES = Mix(1, 0), Mix(0, 1)
 
 
 def drawn(keys: Keys, mix: Mix, count: int = 4000, at_s: float = 0.0, **options: int) -> list[Invocation]:
-    mixture = Mixture(mix, keys, prefix="p-", **{"seed": 5, "worker": 0} | options)
+    mixture = WorkloadMix(mix, keys, prefix="p-", **{"seed": 5, "worker": 0} | options)
     return [mixture.draw(at_s) for _ in range(count)]
 
 
@@ -108,11 +108,11 @@ def test_names_are_as_they_always_were_unless_an_order_is_wanted() -> None:
         Keys(5, hot_keys=6),
         Keys(hot_reads=1.1),
         Keys(move_every_ms=0),
-        Keys(MOST_NEW_KEYS + 1, "sequential"),
+        Keys(MAX_SEQUENTIAL_KEYS + 1, "sequential"),
     ],
 )
 def test_keys_that_make_no_sense_are_refused_with_what_would(keys: Keys) -> None:
-    message = problem_of(LoadConfig("demo", MEMBERS, keys=keys))
+    message = find_config_problem(LoadConfig("demo", MEMBERS, keys=keys))
     assert message is not None
     assert message.startswith("keys: ")
     assert "at " in message
@@ -121,12 +121,12 @@ def test_keys_that_make_no_sense_are_refused_with_what_would(keys: Keys) -> None
 def test_the_final_read_has_what_all_processes_wrote_and_nothing_that_never_came_to_be(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(final_read, "KEYS_OF_ONE", 10)
+    monkeypatch.setattr(final_read, "MAX_KEYS_FOR_ONE_READER", 10)
     keys = Keys(9000, "sequential")
     config = LoadConfig("demo", MEMBERS, workers=2, mix=Mix(1, 2, 0, 1, 1), keys=keys, data_dir=str(tmp_path))
     members, now = Members(), iter(range(10**9))
     workers = [
-        Worker(
+        StoreWorker(
             config, number=number, workers=2, start_ns=0, sleep=lambda _: None, clock=lambda: next(now),
             connect=members.connect,
         )

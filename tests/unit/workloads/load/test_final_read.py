@@ -8,7 +8,7 @@ from faultlab.contract.load import Keys, LoadConfig
 from faultlab.contract.member import PeerAddress
 from faultlab.history.reading import read_events
 from faultlab.load.final_read import LIMIT_S
-from faultlab.load.worker import Worker, history_path
+from faultlab.load.worker import StoreWorker, history_path
 
 from tests.unit.workloads.load.fake_member import meta, serving, store
 
@@ -21,7 +21,7 @@ class Lab:
         self.now_ns = 0
         member = PeerAddress("m-0", "127.0.0.1", client_port=port)
         config = LoadConfig("demo", (member,), keys=Keys(count=3), data_dir=str(directory))
-        self.worker = Worker(
+        self.worker = StoreWorker(
             config, number=0, workers=1, start_ns=0, sleep=self._sleep, clock=lambda: self.now_ns
         )
 

@@ -7,9 +7,9 @@ import pytest
 
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects import problem_of
+from faultlab.load.dialects import find_config_problem
 from faultlab.load.dialects.contract import NotSent, Reply
-from faultlab.load.dialects.fixed_map import FixedMap
+from faultlab.load.dialects.fixed_map import FixedSlotMap
 from faultlab.load.workloads.contract import Keyspace
 from faultlab.load.workloads.registers import Registers
 
@@ -19,7 +19,7 @@ MEMBERS = (PeerAddress("m-0", "a"), PeerAddress("m-1", "b"))
 def test_the_first_map_that_arrives_is_kept() -> None:
     slots = [[0, 12_181, [b"a", 17_000]], [12_182, 12_182, [b"b", 17_000]]]
     connection = Mock(request=Mock(side_effect=[Reply(hiredis.ReplyError("ERR not yet")), Reply(slots)]))
-    routes = FixedMap(LoadConfig("demo", MEMBERS), lambda *_: connection)
+    routes = FixedSlotMap(LoadConfig("demo", MEMBERS), lambda *_: connection)
     with pytest.raises(NotSent, match="not yet"):
         routes.owner("foo", MEMBERS[0])
     assert routes.owner("foo", MEMBERS[0]) == PeerAddress("m-1", "b", 17_000)
@@ -27,7 +27,7 @@ def test_the_first_map_that_arrives_is_kept() -> None:
 
 
 def test_only_a_sharded_store_has_a_map() -> None:
-    assert "sharded store" in str(problem_of(LoadConfig("demo", MEMBERS, fixed_map=True)))
+    assert "sharded store" in str(find_config_problem(LoadConfig("demo", MEMBERS, fixed_map=True)))
 
 
 def test_values_are_padded_on_the_wire_and_truncation_shows() -> None:

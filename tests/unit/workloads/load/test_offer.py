@@ -6,9 +6,9 @@ from collections import Counter
 import pytest
 
 from faultlab.contract.load import Arrival, Keys, Mix
-from faultlab.load.mixture import Mixture
-from faultlab.load.schedule import MISSED_AFTER_NS, Schedule
-from faultlab.load.weighted_choice import chooser
+from faultlab.load.mixture import WorkloadMix
+from faultlab.load.schedule import MISSED_AFTER_NS, ArrivalSchedule
+from faultlab.load.weighted_choice import make_chooser
 from faultlab.load.workloads.contract import Invocation
 from faultlab.load.workloads.lists import LIST_LENGTH
 
@@ -16,18 +16,18 @@ SECOND = 1_000_000_000
 
 
 def test_a_constant_rate_spaces_arrivals_evenly_whoever_takes_them() -> None:
-    schedule = Schedule(Arrival("constantRate", 100.0), workers=1)
+    schedule = ArrivalSchedule(Arrival("constantRate", 100.0), workers=1)
     taken = [schedule.take(0) for _ in range(300)]
     assert taken == [n * SECOND // 100 for n in range(300)]
 
 
 def test_workers_share_the_rate() -> None:
-    schedule = Schedule(Arrival("constantRate", 100.0), workers=4)
+    schedule = ArrivalSchedule(Arrival("constantRate", 100.0), workers=4)
     assert [schedule.take(0) for _ in range(3)] == [0, SECOND // 25, 2 * SECOND // 25]
 
 
 def test_arrivals_overdue_by_more_than_the_limit_are_given_up_and_counted() -> None:
-    schedule = Schedule(Arrival("constantRate", 10.0), workers=1)
+    schedule = ArrivalSchedule(Arrival("constantRate", 10.0), workers=1)
     assert schedule.take(0) == 0
     intended = schedule.take(5 * SECOND)
     assert intended == 5 * SECOND - MISSED_AFTER_NS
@@ -35,18 +35,18 @@ def test_arrivals_overdue_by_more_than_the_limit_are_given_up_and_counted() -> N
 
 
 def test_a_closed_loop_has_no_schedule() -> None:
-    assert Schedule(Arrival("closedLoop"), workers=1).take(123) is None
+    assert ArrivalSchedule(Arrival("closedLoop"), workers=1).take(123) is None
 
 
 def test_another_rate_begins_a_schedule_anew_and_gives_up_what_was_overdue() -> None:
-    schedule = Schedule(Arrival("constantRate", 100.0), workers=1)
+    schedule = ArrivalSchedule(Arrival("constantRate", 100.0), workers=1)
     schedule.take(0)
-    schedule.follow(10.0, SECOND // 2)
+    schedule.reset_rate(10.0, SECOND // 2)
     assert schedule.missed == 49
     assert [schedule.take(SECOND) for _ in range(3)] == [SECOND, 11 * SECOND // 10, 12 * SECOND // 10]
-    schedule.follow(10.0, 2 * SECOND)
-    assert schedule.edition == 1
-    schedule.follow(None, 2 * SECOND)
+    schedule.reset_rate(10.0, 2 * SECOND)
+    assert schedule.generation == 1
+    schedule.reset_rate(None, 2 * SECOND)
     assert schedule.take(2 * SECOND) is None
 
 
@@ -59,7 +59,7 @@ class Written:
 
 
 def _draw(seed: int, keys: Keys, mix: Mix, count: int = 4000) -> list[tuple[str, str, object]]:
-    mixture = Mixture(mix, keys, seed=seed, worker=1)
+    mixture = WorkloadMix(mix, keys, seed=seed, worker=1)
     drawn = []
     for _ in range(count):
         operation = mixture.draw()
@@ -97,8 +97,8 @@ def test_zipfian_keys_follow_zipfs_law_and_uniform_ones_do_not() -> None:
 EVERYTHING = Mix(read=40, write=15, cas=15, append=20, incr=10)
 
 
-def _operations(mix: Mix, keys: Keys, count: int) -> tuple[Mixture, list[Invocation]]:
-    mixture = Mixture(mix, keys, seed=3, worker=0)
+def _operations(mix: Mix, keys: Keys, count: int) -> tuple[WorkloadMix, list[Invocation]]:
+    mixture = WorkloadMix(mix, keys, seed=3, worker=0)
     return mixture, [mixture.draw() for _ in range(count)]
 
 
@@ -123,7 +123,7 @@ def test_no_list_is_offered_more_than_its_share_and_the_final_reads_reach_all_of
     appended = Counter(operation.key for operation in drawn if operation.f == "append")
     assert max(appended.values()) == LIST_LENGTH
     assert len(appended) > 10
-    assert {operation.key for operation in drawn} <= {read.key for read in mixture.last()}
+    assert {operation.key for operation in drawn} <= {read.key for read in mixture.final_reads()}
 
 
 def test_appended_values_can_be_distinguished_when_they_are_written_one_after_the_other() -> None:
@@ -135,5 +135,5 @@ def test_appended_values_can_be_distinguished_when_they_are_written_one_after_th
 
 def test_the_quick_way_to_choose_is_that_of_the_standard_library() -> None:
     weights = [1.5, 1.5, 4.0, 10.0]
-    choose = chooser(random.Random(7), "abcd", weights)
+    choose = make_chooser(random.Random(7), "abcd", weights)
     assert [choose() for _ in range(1000)] == random.Random(7).choices("abcd", cum_weights=weights, k=1000)

@@ -5,8 +5,8 @@ import math
 import pytest
 
 from faultlab.contract.load import Arrival, LoadPace, Shape, Spikes, Stage, Stop, Waves
-from faultlab.load.plan import problem_of, times_at, why_ended
-from faultlab.load.schedule import Schedule
+from faultlab.load.plan import describe_met_stop_condition, find_plan_problem, multiplier_at
+from faultlab.load.schedule import ArrivalSchedule
 
 S = 1_000_000_000
 STEPS = Shape(steps=(Stage(1, 10_000), Stage(3, 5_000), Stage(0.5)))
@@ -23,11 +23,11 @@ WAVES = Shape(waves=Waves(3, 60_000))
     ],
 )  # fmt: skip
 def test_a_shape_multiplies_the_load_by_the_time(shape: Shape | None, at_s: float, times: float) -> None:
-    assert times_at(shape, at_s * 1000) == pytest.approx(times)
+    assert multiplier_at(shape, at_s * 1000) == pytest.approx(times)
 
 
 def test_the_last_step_stays_even_if_it_has_an_end() -> None:
-    assert times_at(Shape(steps=(Stage(2, 1000),)), 5000) == 2
+    assert multiplier_at(Shape(steps=(Stage(2, 1000),)), 5000) == 2
 
 
 @pytest.mark.parametrize(
@@ -46,12 +46,12 @@ def test_the_last_step_stays_even_if_it_has_an_end() -> None:
 )
 def test_the_first_condition_that_is_met_ends_the_load(stop: Stop | None, expected: str) -> None:
     pace = LoadPace(3.0, 100.0, 2.0, 300.0, errors_per_second=20.0)
-    assert why_ended(stop, 10_000, 500, pace) == expected
+    assert describe_met_stop_condition(stop, 10_000, 500, pace) == expected
 
 
 @pytest.mark.parametrize("pace", [None, LoadPace(1.0, 100, 2, 900, 100), LoadPace(3.0, 5, 2, 900, 5)])
 def test_one_bad_moment_ends_no_load(pace: LoadPace | None) -> None:
-    assert why_ended(Stop(error_rate=0.01, p99_ms=1), 10_000, 500, pace) == ""
+    assert describe_met_stop_condition(Stop(error_rate=0.01, p99_ms=1), 10_000, 500, pace) == ""
 
 
 @pytest.mark.parametrize(
@@ -66,19 +66,19 @@ def test_one_bad_moment_ends_no_load(pace: LoadPace | None) -> None:
     ],
 )
 def test_a_plan_that_makes_no_sense_is_refused(shape: Shape | None, stop: Stop | None, hint: str) -> None:
-    assert hint in (problem_of(shape, stop) or "")
-    assert problem_of(STEPS, Stop(operations=1)) is None
+    assert hint in (find_plan_problem(shape, stop) or "")
+    assert find_plan_problem(STEPS, Stop(operations=1)) is None
 
 
-def _arrivals(schedule: Schedule, until_ns: int, change: dict[int, float]) -> list[int]:
+def _arrivals(schedule: ArrivalSchedule, until_ns: int, change: dict[int, float]) -> list[int]:
     """Taken as soon as they are due by somebody who is always free, with the rate changed at these times."""
     now_ns, taken = 0, []
     due = schedule.take(now_ns)
     while now_ns < until_ns:
         if now_ns in change:
-            edition = schedule.edition
-            schedule.steer(change[now_ns], now_ns)
-            if edition != schedule.edition and due is not None and due > now_ns:
+            edition = schedule.generation
+            schedule.adjust_rate(change[now_ns], now_ns)
+            if edition != schedule.generation and due is not None and due > now_ns:
                 due = schedule.take(now_ns)
         while due is not None and due <= now_ns:
             taken.append(due)
@@ -89,23 +89,23 @@ def _arrivals(schedule: Schedule, until_ns: int, change: dict[int, float]) -> li
 
 def test_however_often_a_rate_changes_as_many_arrivals_come_as_it_adds_up_to() -> None:
     rates = {at * S // 4: 40 + 30 * math.sin(at / 5) for at in range(1, 240)}
-    taken = _arrivals(Schedule(Arrival("constantRate", 40), workers=1), 60 * S, rates)
+    taken = _arrivals(ArrivalSchedule(Arrival("constantRate", 40), workers=1), 60 * S, rates)
     assert len(taken) == pytest.approx(40 / 4 + sum(rates.values()) / 4, abs=3)
     assert taken == sorted(taken)
 
 
 def test_a_rare_arrival_keeps_the_part_of_its_wait_that_is_over() -> None:
-    taken = _arrivals(Schedule(Arrival("constantRate", 0.1), workers=1), 12 * S, {5 * S: 1.0})
+    taken = _arrivals(ArrivalSchedule(Arrival("constantRate", 0.1), workers=1), 12 * S, {5 * S: 1.0})
     assert taken[:3] == [0, int(5.5 * S), int(6.5 * S)]
 
 
 def test_what_is_overdue_stays_due_when_a_shape_changes_the_rate() -> None:
-    schedule = Schedule(Arrival("constantRate", 10), workers=1)
+    schedule = ArrivalSchedule(Arrival("constantRate", 10), workers=1)
     assert schedule.take(0) == 0
-    schedule.steer(100, S // 2)
+    schedule.adjust_rate(100, S // 2)
     overdue = [schedule.take(S // 2) for _ in range(5)]
     assert overdue == [S // 10 * number for number in range(1, 6)]
     assert schedule.missed == 0
-    schedule.steer(10, 5 * S)
+    schedule.adjust_rate(10, 5 * S)
     assert schedule.take(5 * S) == pytest.approx(4 * S, abs=S // 50)
     assert schedule.missed == pytest.approx(350, abs=2)

@@ -3,8 +3,8 @@
 from contextlib import suppress
 
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.contract import Connected, Misconfigured, NotSent, Unanswered
-from faultlab.load.protocol_check import SILENT_NS, ProtocolCheck
+from faultlab.load.dialects.contract import MemberConnection, Misconfigured, NotSent, Unanswered
+from faultlab.load.protocol_check import MAX_SILENCE_NS, ProtocolCheck
 
 MEMBER = PeerAddress("m-0", "h")
 
@@ -21,7 +21,7 @@ def _problems(*meetings: tuple[int, NotSent | None]) -> list[str]:
     meeting: NotSent | None = None
     problems: list[str] = []
 
-    def connect(_member: PeerAddress, _timeout_s: float) -> Connected:
+    def connect(_member: PeerAddress, _timeout_s: float) -> MemberConnection:
         if meeting:
             raise meeting
         return Channel()  # type: ignore[return-value]
@@ -36,12 +36,12 @@ def _problems(*meetings: tuple[int, NotSent | None]) -> list[str]:
 def test_another_protocol_is_known_at_once_and_silence_after_a_while() -> None:
     away, silent, other = NotSent("refused"), Unanswered("hung up"), Misconfigured("speaks HTTP")
     assert _problems((0, other)) == ["speaks HTTP"]
-    assert _problems((0, silent), (SILENT_NS - 1, silent)) == []
-    assert _problems((0, silent), (SILENT_NS, silent)) == ["hung up"]
-    assert _problems((0, silent), (1, away), (SILENT_NS, silent)) == []
-    assert _problems((0, away), (9 * SILENT_NS, away)) == []
+    assert _problems((0, silent), (MAX_SILENCE_NS - 1, silent)) == []
+    assert _problems((0, silent), (MAX_SILENCE_NS, silent)) == ["hung up"]
+    assert _problems((0, silent), (1, away), (MAX_SILENCE_NS, silent)) == []
+    assert _problems((0, away), (9 * MAX_SILENCE_NS, away)) == []
 
 
 def test_what_has_let_a_client_in_may_do_what_it_likes() -> None:
     other, silent = Misconfigured("speaks HTTP"), Unanswered("hung up")
-    assert _problems((0, None), (1, other), (2, silent), (9 * SILENT_NS, silent)) == []
+    assert _problems((0, None), (1, other), (2, silent), (9 * MAX_SILENCE_NS, silent)) == []

@@ -9,10 +9,10 @@ import pytest
 from faultlab.contract.load import Keys, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history import Operation, pair_events, read_events
-from faultlab.load.dialects import problem_of
+from faultlab.load.dialects import find_config_problem
 from faultlab.load.dialects.contract import Connect, NotSent
-from faultlab.load.reports import report_of
-from faultlab.load.worker import Worker, history_path
+from faultlab.load.reports import build_report
+from faultlab.load.worker import StoreWorker, history_path
 from faultlab_operator.judge.lost_writes import check_durability, stale_reads
 
 from tests.unit.workloads.load.fake_member import meta, serving, store
@@ -28,12 +28,12 @@ def run(
     operations: int,
     connect: Connect | None = None,
     **settings: Any,
-) -> tuple[Worker, list[Operation]]:
+) -> tuple[StoreWorker, list[Operation]]:
     """Runs one client and the final read of two keys, in virtual time."""
     config = LoadConfig("demo", members, keys=Keys(2), speaks="hosted", data_dir=str(folder), **settings)
     slept: list[float] = []
     ticks = count()
-    worker = Worker(
+    worker = StoreWorker(
         config,
         number=0,
         workers=1,
@@ -84,7 +84,7 @@ def test_write_errors_are_reported_until_a_write_succeeds(
 
     with serving(answer) as member:
         worker, _ = run(tmp_path, at(member.port), operations, mix=WRITES)
-    assert report_of(worker).write_problem == problem
+    assert build_report(worker).write_problem == problem
 
 
 def test_a_roaming_client_visits_members_in_turn_and_keeps_its_connections(tmp_path: Path) -> None:
@@ -100,7 +100,7 @@ def test_a_roaming_client_visits_members_in_turn_and_keeps_its_connections(tmp_p
 
 
 def test_clients_that_follow_a_primary_cannot_roam() -> None:
-    assert "cannot roam" in str(problem_of(LoadConfig("demo", MEMBERS, speaks="redis", roam=True)))
+    assert "cannot roam" in str(find_config_problem(LoadConfig("demo", MEMBERS, speaks="redis", roam=True)))
 
 
 def test_the_final_read_can_wait_and_then_ask_every_member(tmp_path: Path) -> None:

@@ -9,9 +9,9 @@ import pytest
 
 from faultlab.checker import check
 from faultlab.history.reading import read_events
-from faultlab.load.client import Client
+from faultlab.load.client import LoadClient
 from faultlab.load.dialects.contract import Indefinite, Reply
-from faultlab.load.dialects.faultlab import over_tcp
+from faultlab.load.dialects.faultlab import connect_over_tcp
 
 from tests.unit.workloads.load.fake_member import Answer, FakeMember, meta, serving, store
 from tests.unit.workloads.load.test_client import APPEND, INCR, READ, READ_LIST, TIMEOUT_S, WRITE, Lab
@@ -209,19 +209,19 @@ def test_clients_at_two_members_that_lose_replies_at_random_leave_a_history_that
         lab = Lab(tmp_path, one.port, other_ports=(other.port,), retry_limit_s=LIMIT_S)
         addresses = list(lab.client._members.values())
         clients = [
-            Client(
+            LoadClient(
                 addresses[number % 2],
                 lab.recorder,
                 lab.mixture,
                 timeout_s=TIMEOUT_S,
-                connect=over_tcp,
+                connect=connect_over_tcp,
                 members=addresses,
                 retry_limit_s=LIMIT_S,
             )
             for number in range(4)
         ]
 
-        def work(client: Client) -> None:
+        def work(client: LoadClient) -> None:
             for number in range(12):
                 client.perform(
                     (INCR, READ_LIST, APPEND._replace(value=f"{id(client)}-{number},"))[number % 3], None

@@ -14,7 +14,7 @@ from faultlab.contract.load import Keys, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history.reading import read_events
 from faultlab.load.dialects.contract import Reply
-from faultlab.load.worker import Worker, history_path
+from faultlab.load.worker import StoreWorker, history_path
 
 from tests.unit.workloads.load.fake_member import store
 
@@ -32,7 +32,7 @@ class Members:
     """All of them hold the same and answer at once."""
 
     def __init__(self) -> None:
-        self._answer = store()
+        self._read_response = store()
         self.sent: list[str] = []
 
     def connect(self, _member: PeerAddress, _timeout_s: float) -> "Members":
@@ -43,7 +43,7 @@ class Members:
         if command[0] != "SESSION":
             self.sent.append(" ".join(command))
         reader = hiredis.Reader()
-        reader.feed(self._answer([part.encode() for part in command]))
+        reader.feed(self._read_response([part.encode() for part in command]))
         value, (member, term) = reader.gets()
         return Reply(value, member.decode(), term)
 
@@ -58,7 +58,7 @@ def offered(folder: Path) -> str:
         config = LoadConfig(
             "demo", MEMBERS, mix=mix, keys=keys, seed=11, data_dir=str(folder), key_prefix="p-"
         )
-        worker = Worker(
+        worker = StoreWorker(
             config,
             number=0,
             workers=1,

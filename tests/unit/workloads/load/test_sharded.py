@@ -11,7 +11,7 @@ from faultlab.contract.load import Keys, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
-from faultlab.load.worker import Worker, history_path
+from faultlab.load.worker import StoreWorker, history_path
 
 from tests.unit.workloads.load.fake_member import FakeMember, meta, serving
 
@@ -28,7 +28,7 @@ class Lab:
         config = LoadConfig(
             "demo", addresses, mix=Mix(0, 1), keys=Keys(1), data_dir=str(folder), speaks="sharded", **settings
         )
-        self.worker = Worker(
+        self.worker = StoreWorker(
             config, number=0, workers=1, start_ns=0, sleep=self._sleep, clock=lambda: self.now_ns
         )
         self.client = self.worker.new_client()

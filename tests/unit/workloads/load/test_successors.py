@@ -10,7 +10,7 @@ from faultlab.contract.member import PeerAddress
 from faultlab.contract.run import MemberView
 from faultlab.history.reading import read_events
 from faultlab.load.dialects import addresses
-from faultlab.load.worker import Worker, history_path
+from faultlab.load.worker import StoreWorker, history_path
 from faultlab_operator.loads.reconciler import relocated
 
 from tests.support.platforms import needs_linux
@@ -23,11 +23,11 @@ def empty_table() -> Iterator[None]:
     addresses.update((), {})
 
 
-def worker_of(directory: Path, members: tuple[PeerAddress, ...], keys: int) -> Worker:
+def worker_of(directory: Path, members: tuple[PeerAddress, ...], keys: int) -> StoreWorker:
     """On a clock that only sleeping moves."""
     slept: list[float] = []
     config = LoadConfig("demo", members, keys=Keys(count=keys), data_dir=str(directory), sessions=False)
-    return Worker(
+    return StoreWorker(
         config, number=0, workers=1, start_ns=0, sleep=slept.append, clock=lambda: int(sum(slept) * 1e9)
     )
 
@@ -43,8 +43,10 @@ def test_only_a_pod_that_answers_takes_a_place_and_only_that_of_one_that_has_lef
     reported = relocated(before, hosts, {name: MemberView(name, up) for name, up in answers.items()})
     after = [("cache-new", "10.0.0.6"), ("db-0", None), ("cache-b", None), ("cache-c", "10.0.0.4")]
     assert list(reported.items()) == after
-    assert list(addresses.succeeded(before, dict(sorted(reported.items(), reverse=True))).items()) == after
-    assert list(addresses.succeeded(reported, reported).items()) == after, "it may be sent twice"
+    assert (
+        list(addresses.merge_addresses(before, dict(sorted(reported.items(), reverse=True))).items()) == after
+    )
+    assert list(addresses.merge_addresses(reported, reported).items()) == after, "it may be sent twice"
 
 
 @needs_linux

@@ -3,13 +3,13 @@
 import msgspec
 
 from faultlab.contract.load import LoadChange
-from faultlab.contract.load_timeline import LOAD_ID, ErrorCount, LabNews, TimelineNews
+from faultlab.contract.load_timeline import LOAD_ID, ErrorCount, LabUpdate, TimelineUpdate
 from faultlab.contract.observatory import Change, Fault, Gone, Lab, Load, Mark, Slice, System
 from faultlab.contract.observatory import Tick as TickChange
-from faultlab.history.operations import UNEQUAL
-from faultlab.load.recorder import Recorder
-from faultlab.load.stats.errors import MOST_ERRORS, OTHERS, Errors, together
-from faultlab.load.stats.ticks import TIMEOUT_MS, AllTicks, Tick, Ticker
+from faultlab.history.operations import CAS_MISMATCH
+from faultlab.load.recorder import HistoryRecorder
+from faultlab.load.stats.errors import MAX_ERRORS, OTHERS, ErrorCounter, merge_errors
+from faultlab.load.stats.ticks import TIMEOUT_MS, Tick, TickAggregator, Ticker
 from faultlab.load.stats.timeline import Timeline
 from faultlab.load.workloads.contract import Invocation
 
@@ -17,18 +17,18 @@ SYSTEM = System(5, "RaftCluster/lab/demo", "RaftCluster", "lab", "demo", ready=T
 FAULT = Fault(5, "NetworkPartition/lab/cut", "NetworkPartition", "standing", system=SYSTEM.id, began_ms=900)
 
 
-def _changes(news: TimelineNews) -> list[Change]:
+def _changes(news: TimelineUpdate) -> list[Change]:
     return [msgspec.json.decode(change, type=Change) for change in news.changes]
 
 
 def test_ticks_hold_what_was_answered_in_them_by_member() -> None:
     now_ms = 1000
-    recorder = Recorder(None, worker=0, start_ns=0, clock=lambda: now_ms * 1_000_000)
+    recorder = HistoryRecorder(None, worker=0, start_ns=0, clock=lambda: now_ms * 1_000_000)
     ticker = Ticker(recorder, lambda: now_ms * 1_000_000, lambda: 50_000 + now_ms)
     write, cas = Invocation("write", "k", "1"), Invocation("cas", "k", ["1", "2"])
     done = [
         (1010, write, "ok", "m-0", None),
-        (1240, cas, "fail", "m-0", UNEQUAL),
+        (1240, cas, "fail", "m-0", CAS_MISMATCH),
         (1249, write, "info", "m-1", "late"),
         (1251, write, "fail", "m-1", "BUSY"),
         (1499, write, "ok", "m-1", None),
@@ -39,46 +39,46 @@ def test_ticks_hold_what_was_answered_in_them_by_member() -> None:
         since_ns = recorder.invoke(1, operation, member, None) - 4_000_000
         recorder.complete(1, operation, outcome, since_ns=since_ns, member=member, error=error)
     now_ms = 1600
-    first, second = ticker.over()
+    first, second = ticker.take_completed()
     assert (first.end_ms, first.members) == (51_250, {"m-0": (2, 0, 0), "m-1": (0, 0, 1)})
     assert (second.end_ms, second.members, second.p50_ms) == (51_500, {"m-1": (1, 1, 0)}, 4.0)
-    assert ticker.over() == []
+    assert ticker.take_completed() == []
     now_ms = 1750
-    assert [tick.members for tick in ticker.over()] == [{"m-0": (1, 0, 0)}]
+    assert [tick.members for tick in ticker.take_completed()] == [{"m-0": (1, 0, 0)}]
 
 
 def test_ticks_of_several_workers_are_added_and_none_is_waited_for_forever() -> None:
-    ticks = AllTicks(2)
+    ticks = TickAggregator(2)
     ticks.add([Tick(250, {"m-0": (1, 0, 0)}, 2.0, 3.0), Tick(500, {"m-0": (5, 0, 0)})])
-    assert ticks.over(600) == []
+    assert ticks.take_completed(600) == []
     ticks.add([Tick(250, {"m-0": (1, 2, 0), "m-1": (0, 0, 4)}, 1.0, 9.0)])
-    assert ticks.over(600) == [Tick(250, {"m-0": (2, 2, 0), "m-1": (0, 0, 4)}, 2.0, 9.0)]
-    assert ticks.over(500 + TIMEOUT_MS) == [Tick(500, {"m-0": (5, 0, 0)})]
+    assert ticks.take_completed(600) == [Tick(250, {"m-0": (2, 2, 0), "m-1": (0, 0, 4)}, 2.0, 9.0)]
+    assert ticks.take_completed(500 + TIMEOUT_MS) == [Tick(500, {"m-0": (5, 0, 0)})]
     ticks.add([Tick(500, {"m-0": (7, 0, 0)})])
-    assert ticks.over(10_000) == []
+    assert ticks.take_completed(10_000) == []
 
 
 def test_errors_are_counted_by_kind_and_not_by_port_or_term() -> None:
-    one, other = Errors(), Errors()
+    one, other = ErrorCounter(), ErrorCounter()
     one.add("fail", "connect to 10.0.0.7:7000: refused", 5_000_000)
     other.add("fail", "connect to 10.0.0.8:7001: refused", 9_000_000)
     other.add("info", "no answer of demo-1", 7_000_000)
-    found = together([one.totals(), other.totals()], ahead_ms=100)
+    found = merge_errors([one.totals(), other.totals()], ahead_ms=100)
     assert found == [
         ErrorCount("fail", "connect to …: refused", 2, 109),
         ErrorCount("info", "no answer of demo-1", 1, 107),
     ]
-    for word in range(3 * MOST_ERRORS):
+    for word in range(3 * MAX_ERRORS):
         one.add("fail", "x" * word, 0)
-    assert len(one.totals()) == MOST_ERRORS + 1
+    assert len(one.totals()) == MAX_ERRORS + 1
     assert max(one.totals(), key=lambda each: each.count).error == OTHERS
 
 
 def test_the_timeline_reports_each_change_once_and_a_state_only_when_it_is_another() -> None:
     timeline = Timeline("a")
     assert not timeline.read("", 0).told
-    timeline.add_news(LabNews((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)),), "http://lab/"))
-    timeline.tick(Tick(1250, {"m-0": (3, 0, 1)}, 2.0, 4.0))
+    timeline.add_lab_events(LabUpdate((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)),), "http://lab/"))
+    timeline.add_tick(Tick(1250, {"m-0": (3, 0, 1)}, 2.0, 4.0))
     first = timeline.read("", 1300)
     assert (first.whole, first.more, first.told, first.page) == (True, False, True, "http://lab/")
     assert _changes(first) == [
@@ -90,7 +90,7 @@ def test_the_timeline_reports_each_change_once_and_a_state_only_when_it_is_anoth
     stopped = LoadChange("stopped", "page", 700_000_000, "", "the load was stopped")
     timeline.add_load(load, [stopped], start_ms=1000)
     timeline.add_load(msgspec.structs.replace(load, at_ms=1750), [stopped], start_ms=1000)
-    timeline.add_news(LabNews((msgspec.structs.replace(SYSTEM, at_ms=1800),)))
+    timeline.add_lab_events(LabUpdate((msgspec.structs.replace(SYSTEM, at_ms=1800),)))
     second = timeline.read(first.id, 1800)
     assert not second.whole
     assert _changes(second) == [load, Mark(1700, "LoadStopped", "the load was stopped", of=LOAD_ID)]
@@ -99,18 +99,18 @@ def test_the_timeline_reports_each_change_once_and_a_state_only_when_it_is_anoth
 
 def test_a_new_account_of_the_lab_ends_what_is_not_in_it() -> None:
     timeline = Timeline("a")
-    timeline.add_news(LabNews((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)),)))
+    timeline.add_lab_events(LabUpdate((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)),)))
     last = timeline.read("", 0).id
-    timeline.add_news(LabNews((Lab(2000, systems=(SYSTEM,)),)))
+    timeline.add_lab_events(LabUpdate((Lab(2000, systems=(SYSTEM,)),)))
     assert _changes(timeline.read(last, 0)) == [Gone(2000, FAULT.id)]
 
 
 def test_beyond_its_bound_a_timeline_keeps_the_state_that_all_led_to() -> None:
-    timeline = Timeline("a", most_bytes=5000)
-    timeline.add_news(LabNews((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)), Gone(1001, FAULT.id))))
+    timeline = Timeline("a", max_bytes=5000)
+    timeline.add_lab_events(LabUpdate((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)), Gone(1001, FAULT.id))))
     early = timeline.read("", 0).id
     for number in range(1, 500):
-        timeline.tick(Tick(1000 + 250 * number, {"m-0": (number, 0, 0)}))
+        timeline.add_tick(Tick(1000 + 250 * number, {"m-0": (number, 0, 0)}))
     news = timeline.read(early, 0)
     assert news.whole
     told = _changes(news)
@@ -121,7 +121,7 @@ def test_beyond_its_bound_a_timeline_keeps_the_state_that_all_led_to() -> None:
 
 def test_ids_of_another_load_or_of_nobody_begin_anew() -> None:
     timeline = Timeline("b")
-    timeline.tick(Tick(250, {"m-0": (1, 0, 0)}))
+    timeline.add_tick(Tick(250, {"m-0": (1, 0, 0)}))
     for after in ("a-1", "b-7", "b-x", "-1", "b--1", "b-" + "9" * 40, "ü"):
         news = timeline.read(after, 0)
         assert (news.whole, len(news.changes)) == (True, 1), after

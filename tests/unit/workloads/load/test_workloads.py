@@ -10,8 +10,8 @@ from faultlab.contract.load import Keys, LoadConfig, Mix
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
 from faultlab.load.dialects.contract import Reply
-from faultlab.load.mixture import Mixture
-from faultlab.load.worker import Worker, history_path
+from faultlab.load.mixture import WorkloadMix
+from faultlab.load.worker import StoreWorker, history_path
 from faultlab.load.workloads import WORKLOADS
 from faultlab.load.workloads.contract import READ, Keyspace
 
@@ -29,7 +29,7 @@ def _history(folder: Path, mix: Mix, members: Members) -> list[Event]:
     """Of two hundred operations and the final read."""
     config = LoadConfig("demo", MEMBERS, mix=mix, keys=Keys(count=5), data_dir=str(folder))
     times = iter(range(10**9))
-    worker = Worker(
+    worker = StoreWorker(
         config,
         number=0,
         workers=1,
@@ -57,7 +57,7 @@ class Forgetting(Members):
         reply = super().request(command, timeout_s)
         self._left -= command[0] == "REQ"
         if self._left == 0:
-            self._answer = store()
+            self._read_response = store()
         return reply
 
 
@@ -79,9 +79,9 @@ def test_what_is_drawn_is_asked_for_or_a_change_in_its_place(name: str) -> None:
 
 @EACH
 def test_the_final_read_has_every_key_that_was_drawn(name: str) -> None:
-    mixture = Mixture(_only(name), Keys(count=4), seed=1, worker=0)
+    mixture = WorkloadMix(_only(name), Keys(count=4), seed=1, worker=0)
     drawn = {mixture.draw().key for _ in range(1000)}
-    last = mixture.last()
+    last = mixture.final_reads()
     assert all(read.reads_only for read in last)
     assert drawn <= {read.key for read in last}
 

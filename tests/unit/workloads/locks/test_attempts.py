@@ -18,7 +18,7 @@ class GrantingServer:
     def __len__(self) -> int:
         return 1
 
-    def ask(self, *_command: str | int, **_options: int) -> list[Any]:
+    def send(self, *_command: str | int, **_options: int) -> list[Any]:
         return [b"OK"]
 
 

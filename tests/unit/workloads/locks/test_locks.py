@@ -18,7 +18,7 @@ import pytest
 
 from faultlab.locks import Busy, Hold, Locker, LockError, Lost, Unsure, locker
 from faultlab.locks.etcd_client import EtcdClient
-from faultlab.locks.lease_renewal import KeptHold
+from faultlab.locks.lease_renewal import LeaseRenewer
 from faultlab.locks.servers import Servers
 
 from tests.support.concurrently import concurrently
@@ -111,7 +111,7 @@ def _outlives_its_lease_while_extended(urls: dict[str, str], backend: str, scale
         hold = one.acquire(name, lease_s, None)
         lost: list[str] = []
         taken = None
-        with KeptHold(one, hold, lease_s, lost.append) as kept, suppress(Busy):
+        with LeaseRenewer(one, hold, lease_s, lost.append) as kept, suppress(Busy):
             taken = other.acquire(name, LEASE_S, lease_s * 1.2)
         assert_in_time(not lost and time.monotonic() < kept.hold.valid_until, f"every renewal: {lost}")
         assert taken is None, "two holders at once"
@@ -310,7 +310,7 @@ def test_a_holder_hears_in_time_that_its_lease_ends_though_it_still_waits_for_an
         lost.append((why, time.monotonic()))
         answers.set()
 
-    with KeptHold(Silent(), hold, 0.6, on_lost, notice_s=notice_s):  # type: ignore[arg-type]
+    with LeaseRenewer(Silent(), hold, 0.6, on_lost, notice_s=notice_s):  # type: ignore[arg-type]
         assert answers.wait(TIMEOUT_S)
     ((why, at),) = lost
     assert "before its lease of 0.6 s expired" in why
@@ -344,11 +344,11 @@ def test_a_lock_named_like_a_data_key_is_refused_and_the_data_kept(
         locker(urls[backend], 60, TIMEOUT_S) as lock,
     ):
         lock.release(lock.acquire("ready", 60, None))
-        server.ask(write, f"data-{write}", "row")
+        server.send(write, f"data-{write}", "row")
         for wait_s in (0.0, None):
             with pytest.raises(LockError, match="holds data, not a lock"):
                 lock.acquire(f"data-{write}", 60, wait_s)
-        assert server.ask(read, f"data-{write}") == [data]
+        assert server.send(read, f"data-{write}") == [data]
 
 
 def test_redlock_names_the_servers_that_are_down_or_listed_twice(urls: dict[str, str]) -> None:

@@ -148,7 +148,7 @@ class Client(RaftLock):
         super().__init__([("nowhere", 1)], 1.0)
         self._world, self._trouble, self._old_member = world, trouble, old_member
 
-    def _ask(self, *commands: tuple[Any, ...], blocks_s: float = 0.0) -> list[Any]:
+    def _send(self, *commands: tuple[Any, ...], blocks_s: float = 0.0) -> list[Any]:
         world = self._world
         if blocks_s and self._old_member:
             raise module._CannotBlock
@@ -215,7 +215,7 @@ def test_who_waits_has_the_lock_in_the_order_in_which_it_came(monkeypatch: pytes
 
     def die() -> None:
         """With a place in the queue."""
-        Client(world, 0.0)._claim(module._Place("x", LEASE_S), [])
+        Client(world, 0.0)._claim(module._QueueEntry("x", LEASE_S), [])
 
     for number in range(30):
         world.begin(die if 10 <= number < 20 else lambda number=number: work(number), 0.015 * number)
@@ -267,7 +267,7 @@ def test_more_expired_entries_than_a_member_examines_are_removed(monkeypatch: py
     def work() -> None:
         client = Client(world, 0.0)
         for _ in range(2 * lock_waiters.MAX_EXPIRED + 1):
-            client._claim(module._Place("x", LEASE_S), [])
+            client._claim(module._QueueEntry("x", LEASE_S), [])
         client.release(client.acquire("x", LEASE_S, 10 * LEASE_S))
 
     world.begin(work)

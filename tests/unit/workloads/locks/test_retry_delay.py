@@ -30,7 +30,7 @@ class Script:
     def __len__(self) -> int:
         return len(self.names)
 
-    def ask(self, *command: str | int, **_: int) -> list[Any]:
+    def send(self, *command: str | int, **_: int) -> list[Any]:
         if command[0] != "SET":
             return [1] * len(self)
         took_s, answer = next(self._attempts)

@@ -10,9 +10,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab.contract.addresses import host_port, url_host
+from faultlab.contract.addresses import format_host_port, url_host
 from faultlab.contract.member import PeerAddress
-from faultlab.load.main import page_host
+from faultlab.load.main import choose_page_host
 from faultlab.runtime.admin import AdminServer
 from faultlab.runtime.peers import link
 from faultlab.runtime.peers.transport import PeerTransport
@@ -115,7 +115,7 @@ def test_locusts_page_listens_on_ipv4_where_the_kernel_has_no_ipv6(
     monkeypatch: pytest.MonkeyPatch, both: bool, given: str, host: str
 ) -> None:
     monkeypatch.setattr(socket, "has_dualstack_ipv6", lambda: both)
-    assert page_host(given) == host
+    assert choose_page_host(given) == host
 
 
 def test_a_configured_host_may_have_the_brackets_of_a_url() -> None:
@@ -124,7 +124,7 @@ def test_a_configured_host_may_have_the_brackets_of_a_url() -> None:
 
 
 def test_ipv6_is_bracketed_before_a_port_and_in_a_url() -> None:
-    assert [host_port(host, 7000) for host in ("demo-0.demo", "10.0.0.1", "fd00::1")] == [
+    assert [format_host_port(host, 7000) for host in ("demo-0.demo", "10.0.0.1", "fd00::1")] == [
         "demo-0.demo:7000",
         "10.0.0.1:7000",
         "[fd00::1]:7000",

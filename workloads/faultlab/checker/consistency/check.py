@@ -13,24 +13,24 @@ import msgspec
 
 from faultlab.checker.consistency import causal
 from faultlab.checker.consistency.direct import prove_sequential
-from faultlab.checker.consistency.eventual import eventual, healed_at
+from faultlab.checker.consistency.eventual import check_eventual, find_heal_time
 from faultlab.checker.consistency.explain import explain
-from faultlab.checker.consistency.graph import Cycle, Graph
-from faultlab.checker.consistency.history import History
+from faultlab.checker.consistency.graph import Cycle, DependencyGraph
+from faultlab.checker.consistency.history import ResolvedHistory
 from faultlab.checker.consistency.result import Budget, ConsistencyResult, Undecided, Violation
-from faultlab.checker.consistency.sequential import find_order, sequential
+from faultlab.checker.consistency.sequential import check_sequential, find_order
 from faultlab.checker.consistency.sessions import Guarantee, check_sessions
-from faultlab.checker.consistency.steps import steps
+from faultlab.checker.consistency.steps import list_steps
 from faultlab.checker.errors import CheckerError, UnknownModelError
 from faultlab.checker.result import CheckResult, Verdict
 from faultlab.history import limits
 from faultlab.history.events import Event, HistoryError
-from faultlab.history.keyed import with_keys
+from faultlab.history.keyed import extract_keys
 from faultlab.history.operations import NEMESIS, READS, Operation, pair_events
 
 SETTLE_S: Final = 1.0
 """How long members get to converge by default."""
-_LARGEST_WINDOW: Final = 200
+_MAX_WINDOW_OPERATIONS: Final = 200
 
 
 class ConsistencyModel(NamedTuple):
@@ -39,11 +39,11 @@ class ConsistencyModel(NamedTuple):
     question: str
     anomaly: str
     """The name of a cycle that violates the model."""
-    check: Callable[[History], None] | None
+    check: Callable[[ResolvedHistory], None] | None
     """None for `eventual`, which is about final values and not about order."""
 
 
-def _guarantees(*guarantees: Guarantee) -> Callable[[History], None]:
+def _make_session_check(*guarantees: Guarantee) -> Callable[[ResolvedHistory], None]:
     return partial(check_sessions, guarantees)
 
 
@@ -51,58 +51,60 @@ CONSISTENCY_MODELS: Final[Mapping[str, ConsistencyModel]] = {
     "sequential": ConsistencyModel(
         "Does one order of all operations explain every answer and respect each client's own order?",
         "no common order",
-        sequential,
+        check_sequential,
     ),
     "causalConvergence": ConsistencyModel(
         "Did clients see causes before their effects, and agree on the order of concurrent writes?",
         "no common causal order",
-        causal.causal_convergence,
+        causal.check_causal_convergence,
     ),
     "causalMemory": ConsistencyModel(
         "Did each client see causes before their effects, in an order that never changed?",
         "no causal order for one session",
-        causal.causal_memory,
+        causal.check_causal_memory,
     ),
     "causal": ConsistencyModel(
-        "Did clients see causes before their effects?", "causality violation", causal.causal
+        "Did clients see causes before their effects?", "causality violation", causal.check_causal
     ),
     "session": ConsistencyModel(
         "Did every client get all four session guarantees?",
         "broken session guarantee",
-        _guarantees(*Guarantee),
+        _make_session_check(*Guarantee),
     ),
     "readYourWrites": ConsistencyModel(
-        "Did every client see its own writes?", "own write missed", _guarantees(Guarantee.READ_YOUR_WRITES)
+        "Did every client see its own writes?",
+        "own write missed",
+        _make_session_check(Guarantee.READ_YOUR_WRITES),
     ),
     "monotonicReads": ConsistencyModel(
         "Did every client keep seeing what it had seen?",
         "non-monotonic read",
-        _guarantees(Guarantee.MONOTONIC_READS),
+        _make_session_check(Guarantee.MONOTONIC_READS),
     ),
     "monotonicWrites": ConsistencyModel(
         "Did everybody see each client's writes in their order?",
         "writes out of order",
-        _guarantees(Guarantee.MONOTONIC_WRITES),
+        _make_session_check(Guarantee.MONOTONIC_WRITES),
     ),
     "writesFollowReads": ConsistencyModel(
         "Did everybody who saw a write also see what its writer had read?",
         "write seen without its cause",
-        _guarantees(Guarantee.WRITES_FOLLOW_READS),
+        _make_session_check(Guarantee.WRITES_FOLLOW_READS),
     ),
     "eventual": ConsistencyModel("Did all members end with the same data?", "divergence", None),
     "readAtomic": ConsistencyModel(
-        "Did transactions see all of another's writes or none?", "fractured read", causal.read_atomic
+        "Did transactions see all of another's writes or none?", "fractured read", causal.check_read_atomic
     ),
     "readCommitted": ConsistencyModel(
         "Did transactions read only committed data, and never go back?",
         "no commit order",
-        causal.read_committed,
+        causal.check_read_committed,
     ),
 }
 """All models but linearizability, which `faultlab.checker.check` decides key by key."""
 
 
-def model_named(name: str) -> ConsistencyModel:
+def get_model(name: str) -> ConsistencyModel:
     """Returns the consistency model with this name. Raises UnknownModelError."""
     if name not in CONSISTENCY_MODELS:
         raise UnknownModelError(
@@ -113,7 +115,7 @@ def model_named(name: str) -> ConsistencyModel:
 
 
 @contextmanager
-def collector_paused() -> Iterator[None]:
+def pause_garbage_collector() -> Iterator[None]:
     """Disables the garbage collector within the block.
 
     The graph stays alive until the verdict, so the collector would scan it repeatedly in vain.
@@ -127,7 +129,7 @@ def collector_paused() -> Iterator[None]:
             gc.enable()
 
 
-@collector_paused()
+@pause_garbage_collector()
 def check_consistency(
     operations: Sequence[Operation],
     consistency: str,
@@ -142,7 +144,7 @@ def check_consistency(
     `eventual` compares the reads from `settle_s` after both the last write and `healed_ns`, the end of the
     last fault. Raises UnknownModelError, and HistoryError for a malformed operation.
     """
-    model, started = model_named(consistency), time.monotonic()
+    model, started = get_model(consistency), time.monotonic()
 
     def result(verdict: Verdict, message: str) -> ConsistencyResult:
         elapsed_ms = round((time.monotonic() - started) * 1000, 3)
@@ -150,11 +152,11 @@ def check_consistency(
 
     try:
         if model.check is None:
-            return result("valid", eventual(operations, healed_ns, settle_s))
+            return result("valid", check_eventual(operations, healed_ns, settle_s))
         budget = Budget(started + time_limit_s, memory_limit_mb << 20)
-        if model.check is sequential and (reads := prove_sequential(operations, budget)) is not None:
-            return result("valid", _no_violation(reads))
-        history = History(operations, budget)
+        if model.check is check_sequential and (reads := prove_sequential(operations, budget)) is not None:
+            return result("valid", _describe_no_violation(reads))
+        history = ResolvedHistory(operations, budget)
         model.check(history)
     except Undecided as reason:
         return result("unknown", str(reason))
@@ -171,22 +173,22 @@ def check_consistency(
         )
     if history.doubt:
         return result("unknown", history.doubt)
-    return result("valid", _no_violation(sum(len(node.reads) for node in history.nodes)))
+    return result("valid", _describe_no_violation(sum(len(node.reads) for node in history.nodes)))
 
 
-def _no_violation(reads: int) -> str:
+def _describe_no_violation(reads: int) -> str:
     return f"no violation in {reads:,} read{'s' * (reads != 1)}"
 
 
-def linearizability_cycle(found: CheckResult) -> Violation | None:
+def find_linearizability_cycle(result: CheckResult) -> Violation | None:
     """Restates the window of a history that is not linearizable as a cycle, if its values are unique."""
-    if len(found.window) > _LARGEST_WINDOW:
+    if len(result.window) > _MAX_WINDOW_OPERATIONS:
         return None
     try:
-        window = sorted(found.window, key=lambda operation: operation.index)
+        window = sorted(result.window, key=lambda operation: operation.index)
         written: list[object] = []
         for operation in window:
-            written.extend(value for f, _, value in steps(operation) if f != "r")
+            written.extend(value for f, _, value in list_steps(operation) if f != "r")
         # A value from before the window is treated as the initial value.
         rebased = [
             msgspec.structs.replace(op, result=None) if op.f in READS and op.result not in written else op
@@ -194,7 +196,9 @@ def linearizability_cycle(found: CheckResult) -> Violation | None:
         ]
         registers = all(op.f in (*READS, "write", "cas") and not op.model for op in window)
         budget = Budget(time.monotonic() + 1, 1 << 28)
-        graph = Graph(History(rebased if registers and not found.window_from_start else window, budget))
+        graph = DependencyGraph(
+            ResolvedHistory(rebased if registers and not result.window_from_start else window, budget)
+        )
         originals = {operation.index: operation for operation in window}
         for node in graph.history.nodes:
             node.operation = originals[node.operation.index]
@@ -209,36 +213,40 @@ def linearizability_cycle(found: CheckResult) -> Violation | None:
     return None
 
 
-def too_many_events(consistency: str) -> CheckerError:
+def build_too_many_events_error(consistency: str) -> CheckerError:
     """Returns the error for a history that is too long for this model or level."""
     return CheckerError(
         f"{consistency} is checked in memory, for up to {limits.MAX_EVENTS_IN_MEMORY:,} events"
     )
 
 
-def within_limit(events: Iterable[Event], consistency: str) -> Iterator[Event]:
+def enforce_event_limit(events: Iterable[Event], consistency: str) -> Iterator[Event]:
     """Yields the events, and raises CheckerError as soon as there are more than MAX_EVENTS_IN_MEMORY."""
     for number, event in enumerate(events):
         if number >= limits.MAX_EVENTS_IN_MEMORY:
-            raise too_many_events(consistency)
+            raise build_too_many_events_error(consistency)
         yield event
 
 
-@collector_paused()
+@pause_garbage_collector()
 def check_events(
     events: Iterable[Event], consistency: str, *, time_limit_s: float = 60, settle_s: float = SETTLE_S
 ) -> ConsistencyResult:
     """Like `check_consistency`, for a stream of events. The nemesis's events show when the faults ended."""
-    model_named(consistency)
+    get_model(consistency)
     nemesis: list[Event] = []
 
     def collect_nemesis_events() -> Iterator[Event]:
-        for event in within_limit(events, consistency):
+        for event in enforce_event_limit(events, consistency):
             if event.process == NEMESIS:
                 nemesis.append(event)
             yield event
 
-    operations = with_keys(pair_events(collect_nemesis_events()))
+    operations = extract_keys(pair_events(collect_nemesis_events()))
     return check_consistency(
-        operations, consistency, time_limit_s=time_limit_s, healed_ns=healed_at(nemesis), settle_s=settle_s
+        operations,
+        consistency,
+        time_limit_s=time_limit_s,
+        healed_ns=find_heal_time(nemesis),
+        settle_s=settle_s,
     )

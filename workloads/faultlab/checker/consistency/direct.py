@@ -12,9 +12,9 @@ from collections.abc import Hashable, Sequence
 from math import inf
 from typing import Any
 
-from faultlab.checker.consistency.history import BYTES_PER_STEP, overlaps, separator, split
+from faultlab.checker.consistency.history import BYTES_PER_STEP, find_separator, overlaps, split_joined
 from faultlab.checker.consistency.result import Budget
-from faultlab.checker.consistency.steps import is_transaction, session_of, steps
+from faultlab.checker.consistency.steps import is_transaction, list_steps, session_of
 from faultlab.checker.search.zones import NO_VALUE, zones_have_order
 from faultlab.checker.values import freeze
 from faultlab.history.events import HistoryError
@@ -30,7 +30,7 @@ def prove_sequential(operations: Sequence[Operation], budget: Budget) -> int | N
     Raises Undecided at the same limits as `ResolvedHistory`, so that the path taken does not change the
     verdict.
     """
-    history = _ByKey()
+    history = _AccessesByKey()
     try:
         for operation in operations:
             if not history.add(operation):
@@ -42,7 +42,7 @@ def prove_sequential(operations: Sequence[Operation], budget: Budget) -> int | N
     while history.keys:
         _, key = history.keys.popitem()  # It is freed while it is still in the cache.
         budget.check()
-        accesses = key.accesses()
+        accesses = key.unpack()
         if key.functions == {"append"}:
             proven = _prove_list(accesses)
         elif not key.functions and all(need in (None, "", []) for _, _, need, _ in accesses):
@@ -59,7 +59,7 @@ def prove_sequential(operations: Sequence[Operation], budget: Budget) -> int | N
     return reads
 
 
-class _Key:
+class _KeyAccesses:
     """The accesses of one key, by start. As tuples they would be five times as large, and scattered."""
 
     __slots__ = ("functions", "times", "values")
@@ -72,16 +72,16 @@ class _Key:
         self.values: list[Any] = []
         """The value read and the value written, for each access in turn."""
 
-    def accesses(self) -> list[_Access]:
+    def unpack(self) -> list[_Access]:
         """Returns the accesses as tuples of start, end, the value read and the value written."""
         return list(zip(self.times[::2], self.times[1::2], self.values[::2], self.values[1::2], strict=True))
 
 
-class _ByKey:
+class _AccessesByKey:
     """Groups the reads and writes of a history by key."""
 
     def __init__(self) -> None:
-        self.keys: defaultdict[str, _Key] = defaultdict(_Key)
+        self.keys: defaultdict[str, _KeyAccesses] = defaultdict(_KeyAccesses)
         self.graph_bytes = 0
         self._index = -1
         self._acknowledged: dict[int | str, tuple[Operation, float]] = {}
@@ -95,7 +95,7 @@ class _ByKey:
         if operation.index <= self._index or is_transaction(operation):
             return False
         self._index = operation.index
-        operation_steps = steps(operation)
+        operation_steps = list_steps(operation)
         self.graph_bytes += len(operation_steps) * BYTES_PER_STEP
         if operation.outcome == "fail":
             for f, name, value in operation_steps:
@@ -153,11 +153,11 @@ def _prove_list(accesses: list[_Access]) -> int | None:
     reads = [access for access in accesses if access[3] is NO_VALUE]
     if len(appends) + len(reads) < len(accesses):  # A value was appended twice.
         return None
-    delimiter = separator(appends)
+    delimiter = find_separator(appends)
     longest: list[Hashable] = []
     by_length: defaultdict[int, list[_Access]] = defaultdict(list)
     for read in reads:
-        elements = _elements(read[2], delimiter)
+        elements = _split_elements(read[2], delimiter)
         if elements is None or elements[: len(longest)] != longest[: len(elements)]:
             return None
         if len(elements) > len(longest):
@@ -179,8 +179,8 @@ def _prove_list(accesses: list[_Access]) -> int | None:
     return len(reads)
 
 
-def _elements(value: Any, by: str | int | None) -> list[Hashable] | None:
+def _split_elements(value: Any, delimiter: str | int | None) -> list[Hashable] | None:
     """Returns the elements of a list that was read; None if the value cannot be split."""
     if value is None or isinstance(value, list):
         return [freeze(element) for element in value or ()]
-    return split(value, by) if isinstance(value, str) and by is not None else None
+    return split_joined(value, delimiter) if isinstance(value, str) and delimiter is not None else None

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from faultlab.checker.consistency.result import Dependency
-from faultlab.checker.consistency.steps import describe
+from faultlab.checker.consistency.steps import describe_operation
 from faultlab.history.operations import Operation
 
 
@@ -11,7 +11,7 @@ def draw(
     operations: Sequence[Operation], cycle: Sequence[Dependency], premises: Sequence[Dependency]
 ) -> list[str]:
     """Returns the lines of the cycle, followed by the other operations and the premises."""
-    labels = {operation.index: describe(operation) for operation in operations}
+    labels = {operation.index: describe_operation(operation) for operation in operations}
     if not cycle:
         return [f"  {label}" for label in labels.values()]
     lines = ["Each operation must come before the next, which is impossible:", ""]

@@ -1,12 +1,12 @@
 """Explains a dependency cycle in sentences."""
 
-from faultlab.checker.consistency.graph import Cycle, Edge, Graph
+from faultlab.checker.consistency.graph import Cycle, DependencyGraph, Edge
 from faultlab.checker.consistency.history import Node
 from faultlab.checker.consistency.result import Dependency, Violation
-from faultlab.checker.consistency.steps import describe
+from faultlab.checker.consistency.steps import describe_operation
 from faultlab.history.operations import Operation
 
-_MOST_PREMISES = 24
+_MAX_PREMISES = 24
 _REASONS = {
     "session": "{before} came before {after} in their session",
     "realtime": "{before} finished before {after} began",
@@ -23,20 +23,24 @@ _REASONS = {
 
 def explain(cycle: Cycle, anomaly: str) -> Violation:
     """Returns the violation that the cycle proves; `anomaly` is the model's name for it."""
-    edges = _rotated(_between_operations(cycle.edges))
+    edges = _rotate_cycle(_drop_internal_edges(cycle.edges))
     premises = (
-        _premises(cycle.graph, edges) if cycle.premises is None else _between_operations(cycle.premises)
+        _trace_premises(cycle.graph, edges)
+        if cycle.premises is None
+        else _drop_internal_edges(cycle.premises)
     )
-    anomaly = _name(cycle.graph, edges, premises, anomaly)
-    dependencies = [_dependency(edge) for edge in edges]
+    anomaly = _refine_anomaly_name(cycle.graph, edges, premises, anomaly)
+    dependencies = [_describe_edge(edge) for edge in edges]
     *reasons, last = (dependency.why for dependency in dependencies)
-    operations = "; ".join(describe(edge.before.operation) for edge in edges)
+    operations = "; ".join(describe_operation(edge.before.operation) for edge in edges)
     message = f"{operations}. {', and '.join(reasons)}{', but ' if reasons else ''}{last}"
-    extra = [premise for premise in dict.fromkeys(map(_dependency, premises)) if premise not in dependencies]
-    return Violation(anomaly, message, _mentioned([*edges, *premises]), dependencies, extra)
+    extra = [
+        premise for premise in dict.fromkeys(map(_describe_edge, premises)) if premise not in dependencies
+    ]
+    return Violation(anomaly, message, _list_mentioned_operations([*edges, *premises]), dependencies, extra)
 
 
-def _rotated(edges: list[Edge]) -> list[Edge]:
+def _rotate_cycle(edges: list[Edge]) -> list[Edge]:
     """Returns the cycle from its earliest operation on, preferring a start that makes an rw edge the last."""
     first = min(
         range(len(edges)),
@@ -45,7 +49,9 @@ def _rotated(edges: list[Edge]) -> list[Edge]:
     return edges[first:] + edges[:first]
 
 
-def _name(graph: Graph, edges: list[Edge], premises: list[Edge], anomaly: str) -> str:
+def _refine_anomaly_name(
+    graph: DependencyGraph, edges: list[Edge], premises: list[Edge], anomaly: str
+) -> str:
     """Returns a more exact name for the cycle if there is one, and otherwise the model's `anomaly`."""
     if all(edge.kind in ("session", "wr") for edge in edges):
         return "cyclic information flow"
@@ -58,7 +64,7 @@ def _name(graph: Graph, edges: list[Edge], premises: list[Edge], anomaly: str) -
     return anomaly
 
 
-def _mentioned(edges: list[Edge]) -> list[Operation]:
+def _list_mentioned_operations(edges: list[Edge]) -> list[Operation]:
     """Returns each operation once: first the ends of the edges, then the reads that they follow from."""
     nodes: list[Node] = []
     for edge in edges:
@@ -67,7 +73,7 @@ def _mentioned(edges: list[Edge]) -> list[Operation]:
     return list({node.operation.index: node.operation for node in nodes}.values())
 
 
-def _between_operations(edges: list[Edge]) -> list[Edge]:
+def _drop_internal_edges(edges: list[Edge]) -> list[Edge]:
     """Leaves out the edges from one step of a transaction to another, whose order its description shows."""
     return [
         edge
@@ -76,12 +82,12 @@ def _between_operations(edges: list[Edge]) -> list[Edge]:
     ]
 
 
-def _premises(graph: Graph, edges: list[Edge]) -> list[Edge]:
+def _trace_premises(graph: DependencyGraph, edges: list[Edge]) -> list[Edge]:
     """Traces derived edges back to the paths that they follow from, breadth first."""
     traced = list(edges)
     for edge in traced:
         read = edge.read
-        if len(traced) > len(edges) + _MOST_PREMISES:
+        if len(traced) > len(edges) + _MAX_PREMISES:
             break
         if read is None or read.key.is_list or not read.observed or edge.kind == "wr":
             continue
@@ -90,11 +96,11 @@ def _premises(graph: Graph, edges: list[Edge]) -> list[Edge]:
             if edge.kind == "ww"
             else (read.key.writers[read.observed[0]], edge.after)
         )
-        traced.extend([premise for premise in graph.path(*ends, edge.round) if premise not in traced])
+        traced.extend([premise for premise in graph.find_path(*ends, edge.round) if premise not in traced])
     return traced[len(edges) :]
 
 
-def _dependency(edge: Edge) -> Dependency:
+def _describe_edge(edge: Edge) -> Dependency:
     before, after = edge.before.operation.index, edge.after.operation.index
     names, reason = {"before": f"#{before}", "after": f"#{after}"}, _REASONS[edge.kind]
     if (read := edge.read) is not None:

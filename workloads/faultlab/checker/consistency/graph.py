@@ -4,11 +4,11 @@ from collections import deque
 from collections.abc import Iterator
 from typing import NamedTuple, TypeVar
 
-from faultlab.checker.consistency.history import History, Key, Node, Read
+from faultlab.checker.consistency.history import Key, Node, Read, ResolvedHistory
 from faultlab.checker.consistency.result import EdgeKind
 
 _State = TypeVar("_State")
-_CYCLES_TRIED = 8
+_MAX_CYCLE_CANDIDATES = 8
 
 
 class Edge(NamedTuple):
@@ -29,18 +29,20 @@ class Cycle(Exception):
     `premises` justify the edges; if None, they are to be found in the graph.
     """
 
-    def __init__(self, graph: "Graph", edges: list[Edge], premises: list[Edge] | None = None) -> None:
+    def __init__(
+        self, graph: "DependencyGraph", edges: list[Edge], premises: list[Edge] | None = None
+    ) -> None:
         super().__init__()
         self.graph, self.edges, self.premises = graph, edges, premises
 
 
-class Graph:
+class DependencyGraph:
     """The dependencies between a history's operations, initially the causal order.
 
     Traversals raise Cycle on a cycle.
     """
 
-    def __init__(self, history: History) -> None:
+    def __init__(self, history: ResolvedHistory) -> None:
         self.history = history
         self.derived: dict[Node, dict[Node, Edge]] = {}
         """The edges that a model has derived, by their `after` node and then by their `before` node."""
@@ -70,7 +72,7 @@ class Graph:
         previous = () if node.previous is None else (node.previous,)
         return (*previous, *node.sources, *self.derived.get(node, ()))
 
-    def sorted(self) -> dict[Node, tuple[Node, ...]]:
+    def sort_topologically(self) -> dict[Node, tuple[Node, ...]]:
         """Returns all nodes with their predecessors, in a topological order close to that of the history."""
         done: dict[Node, tuple[Node, ...]] = {}
         for root in self.history.nodes:
@@ -87,7 +89,7 @@ class Graph:
                     node = stack.pop()
                     done[node] = self.predecessors(node)
                 elif node in unvisited:
-                    raise Cycle(self, self._short_cycle(stack[stack.index(node) :]))
+                    raise Cycle(self, self._find_short_cycle(stack[stack.index(node) :]))
                 else:
                     stack.append(node)
                     unvisited[node] = iter(self.predecessors(node))
@@ -101,7 +103,7 @@ class Graph:
         The caller stores a state for each node in `states`. To save memory, it is deleted after the node's
         last successor. `sets_per_state` is the number of write sets in a state, for the memory budget.
         """
-        order = self.sorted()
+        order = self.sort_topologically()
         last_use = {node: node for node in order}
         for node, direct in order.items():
             for other in direct:
@@ -116,7 +118,7 @@ class Graph:
             for expired in expiring.get(node, ()):
                 del states[expired]
 
-    def pasts(self) -> Iterator[tuple[Node, int]]:
+    def iter_causal_pasts(self) -> Iterator[tuple[Node, int]]:
         """Begins a round: yields each node, in order, with the set of all writes that precede it."""
         self.round += 1
         writes_up_to: dict[Node, int] = {}
@@ -125,7 +127,9 @@ class Graph:
             for read in node.reads:
                 key = read.key
                 for number in (
-                    self.latest(key, read.elements & ~key.select(past)) if read.elements else read.observed
+                    self.iter_latest_writes(key, read.elements & ~key.select(past))
+                    if read.elements
+                    else read.observed
                 ):
                     past |= writes_up_to[key.writers[number]]
             for other in direct[(node.previous is not None) + len(node.sources) :]:
@@ -135,11 +139,11 @@ class Graph:
             writes_up_to[node] = past | node.written() if node.writes else past
             yield node, past
 
-    def close(self) -> None:
+    def compute_write_order(self) -> None:
         """Fills in `earlier`, the order among each key's writes that the current edges imply."""
-        deque(self.pasts(), maxlen=0)
+        deque(self.iter_causal_pasts(), maxlen=0)
 
-    def latest(self, key: Key, writes: int) -> Iterator[int]:
+    def iter_latest_writes(self, key: Key, writes: int) -> Iterator[int]:
         """Yields some of a key's `writes`, such that each of the others precedes one of them."""
         earlier = self.earlier[key]
         while writes:
@@ -147,7 +151,7 @@ class Graph:
             yield number
             writes &= ~(earlier[number] | 1 << number)
 
-    def path(self, start: Node, end: Node, before_round: float = float("inf")) -> list[Edge]:
+    def find_path(self, start: Node, end: Node, before_round: float = float("inf")) -> list[Edge]:
         """Returns a shortest path of at least one edge, or an empty list.
 
         Of derived edges, it uses only earlier rounds'.
@@ -167,18 +171,18 @@ class Graph:
             path.append(onward[path[-1].after])
         return path
 
-    def _short_cycle(self, nodes: list[Node]) -> list[Edge]:
-        likely = sorted(nodes, key=lambda node: not self.derived.get(node))[:_CYCLES_TRIED]
-        return min((self.path(node, node) for node in likely), key=len)
+    def _find_short_cycle(self, nodes: list[Node]) -> list[Edge]:
+        likely = sorted(nodes, key=lambda node: not self.derived.get(node))[:_MAX_CYCLE_CANDIDATES]
+        return min((self.find_path(node, node) for node in likely), key=len)
 
 
-def session_edges(node: Node, passed: set[Node]) -> Iterator[Edge]:
+def session_edges(node: Node, visited: set[Node]) -> Iterator[Edge]:
     """Yields an edge from each earlier operation of the node's session that is not in `visited`, and adds it
     there.
     """
     before = node.previous
-    while before is not None and before not in passed:
-        passed.add(before)
+    while before is not None and before not in visited:
+        visited.add(before)
         yield Edge(before, node, "session")
         before = before.previous
 

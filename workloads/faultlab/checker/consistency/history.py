@@ -12,8 +12,15 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from faultlab.checker.consistency.result import Budget, Violation
-from faultlab.checker.consistency.steps import Step, describe, is_transaction, session_of, short, steps
-from faultlab.checker.models.base import refuse
+from faultlab.checker.consistency.steps import (
+    Step,
+    abbreviate_value,
+    describe_operation,
+    is_transaction,
+    list_steps,
+    session_of,
+)
+from faultlab.checker.models.base import build_operation_error
 from faultlab.checker.values import freeze
 from faultlab.history.operations import Operation
 
@@ -82,7 +89,7 @@ class Read:
         return (*self.observed, self.node.writes[self.key]) if self.shows_own else self.observed
 
 
-def members(writes: int) -> Iterator[int]:
+def iter_set_bits(writes: int) -> Iterator[int]:
     """Yields the numbers of the writes in a bit set, highest first."""
     while writes:
         number = writes.bit_length() - 1
@@ -94,7 +101,7 @@ class _Ambiguous(Exception):
     """The writer of a value cannot be identified."""
 
 
-class History:
+class ResolvedHistory:
     """A history in which each read is matched with the writes that it observed.
 
     The constructor raises Violation for a read that no model allows, and HistoryError for a malformed
@@ -102,7 +109,7 @@ class History:
     """
 
     def __init__(
-        self, operations: Sequence[Operation], budget: Budget, whole: "History | None" = None
+        self, operations: Sequence[Operation], budget: Budget, whole: "ResolvedHistory | None" = None
     ) -> None:
         """The operations of each session must be in order.
 
@@ -122,7 +129,7 @@ class History:
         pending: dict[Node, list[Step]] = {}
         size = 0
         for operation in operations:
-            operation_steps = steps(operation)
+            operation_steps = list_steps(operation)
             size += len(operation_steps) * BYTES_PER_STEP
             budget.check(size)
             if whole and is_transaction(operation) and operation.outcome != "fail":
@@ -145,16 +152,16 @@ class History:
             key.offset, self.width = self.width, self.width + len(key.writers)
         budget.check(size + sum(len(key.writers) ** 2 // 8 for key in self.keys.values()))
         known = {node.operation.index for node in whole.nodes} if whole else set()
-        self.nodes: list[Node] = self._effective(pending, known)
-        self._link()
+        self.nodes: list[Node] = self._resolve_effective_nodes(pending, known)
+        self._link_nodes()
 
-    def step_by_step(self) -> "History":
+    def split_transactions(self) -> "ResolvedHistory":
         """Returns the history in which the steps of a transaction are consecutive nodes of its session."""
-        return History(self._operations, self.budget, self)
+        return ResolvedHistory(self._operations, self.budget, self)
 
-    def _add(self, operation: Operation, own: list[Step]) -> Node:
+    def _add(self, operation: Operation, operation_steps: list[Step]) -> Node:
         node = Node(operation)
-        for f, name, value in own:
+        for f, name, value in operation_steps:
             key = self.keys.get(name) or self.keys.setdefault(name, Key(name))
             if f == "r":
                 continue
@@ -169,13 +176,13 @@ class History:
             key.numbers.setdefault(freeze(value), []).append(node.writes[key])
         return node
 
-    def _effective(self, pending: dict[Node, list[Step]], known: Container[int]) -> list[Node]:
+    def _resolve_effective_nodes(self, pending: dict[Node, list[Step]], known: Container[int]) -> list[Node]:
         """Resolves all reads, and returns the transactions that were acknowledged, `known` or observed."""
         queue = [node for node in pending if node.operation.outcome == "ok" or node.operation.index in known]
         unobserved = pending.keys() - queue
         for node in queue:
             self.budget.check()
-            self._resolve(node, pending[node])
+            self._resolve_reads(node, pending[node])
             for read in node.reads if unobserved else ():
                 if newly_observed := unobserved.intersection(
                     map(read.key.writers.__getitem__, read.observed)
@@ -184,7 +191,7 @@ class History:
                     queue.extend(sorted(newly_observed, key=lambda writer: writer.operation.index))
         return [node for node in pending if node not in unobserved]
 
-    def _link(self) -> None:
+    def _link_nodes(self) -> None:
         """Sets each node's session, its predecessor in the session, and the writers that it read from."""
         last: dict[Hashable, Node] = {}
         known: dict[tuple[Hashable, Key], tuple[int, ...]] = {}
@@ -213,9 +220,9 @@ class History:
                 sources += map(read.key.writers.__getitem__, fresh)
             node.sources = tuple(sources)
 
-    def _resolve(self, node: Node, own: list[Step]) -> None:
+    def _resolve_reads(self, node: Node, operation_steps: list[Step]) -> None:
         written: dict[str, list[Hashable]] = {}
-        for f, name, value in own:
+        for f, name, value in operation_steps:
             key = self.keys[name]
             try:
                 if f != "r":
@@ -227,7 +234,9 @@ class History:
                 elif name not in written:
                     node.reads.append(self._read_register(node, key, value))
                 elif written[name][-1] != freeze(value):
-                    raise _bad_read("internal inconsistency", node, f"misses its own latest write to {name}")
+                    raise _build_read_violation(
+                        "internal inconsistency", node, f"misses its own latest write to {name}"
+                    )
             except _Ambiguous as error:
                 self.doubt = self.doubt or str(error)
 
@@ -237,51 +246,55 @@ class History:
             return Read(node, key, ())
         if may_be_list and isinstance(value, list) and (key.name, freeze(value)) not in self._failed:
             value = value[0]  # a list to which no append took effect
-        number = self._writer(node, key, freeze(value))
+        number = self._find_writer(node, key, freeze(value))
         if key.values[number][-1] != freeze(value):
             why = f"saw a value of {key.name} that its writer overwrote before committing"
-            raise _bad_read("intermediate read", node, why, key.writers[number].operation)
+            raise _build_read_violation("intermediate read", node, why, key.writers[number].operation)
         return Read(node, key, (number,))
 
-    def _read_list(self, node: Node, key: Key, value: Any, own: list[Hashable]) -> Read:
+    def _read_list(self, node: Node, key: Key, value: Any, own_appends: list[Hashable]) -> Read:
         cached = (key, freeze(value))
-        if not own and cached in self._lists:
+        if not own_appends and cached in self._lists:
             return Read(node, key, *self._lists[cached])
-        elements = self._elements(node, key, value)
-        if own:
-            if elements[-len(own) :] != own:
-                raise _bad_read("internal inconsistency", node, f"misses its own appends to {key.name}")
-            del elements[-len(own) :]
-        observed = tuple(dict.fromkeys([self._writer(node, key, element) for element in elements]))
-        if len({*elements, *own}) < len(elements) + len(set(own)):
-            raise _bad_read("duplicate element", node, f"saw an element of {key.name} twice")
+        elements = self._split_elements(node, key, value)
+        if own_appends:
+            if elements[-len(own_appends) :] != own_appends:
+                raise _build_read_violation(
+                    "internal inconsistency", node, f"misses its own appends to {key.name}"
+                )
+            del elements[-len(own_appends) :]
+        observed = tuple(dict.fromkeys([self._find_writer(node, key, element) for element in elements]))
+        if len({*elements, *own_appends}) < len(elements) + len(set(own_appends)):
+            raise _build_read_violation("duplicate element", node, f"saw an element of {key.name} twice")
         if self.transactional:
             expected: list[Hashable] = []
             for number in observed:
                 expected += key.values[number]
             if elements != expected:
                 why = f"saw a transaction's appends to {key.name} in part or out of order"
-                raise _bad_read("intermediate read", node, why)
+                raise _build_read_violation("intermediate read", node, why)
         resolved = observed, sum([1 << number for number in observed])
-        if not own:
+        if not own_appends:
             self._lists[cached] = resolved
-        return Read(node, key, *resolved, shows_own=bool(own))
+        return Read(node, key, *resolved, shows_own=bool(own_appends))
 
-    def _elements(self, node: Node, key: Key, value: Any) -> list[Hashable]:
+    def _split_elements(self, node: Node, key: Key, value: Any) -> list[Hashable]:
         """Splits the result of a read: a JSON list, or the appended strings joined together."""
         if value is None or isinstance(value, list):
             return [freeze(element) for element in value or ()]
         if not isinstance(value, str):
-            raise refuse(node.operation, f"a read of a list returns a list or a string, not {value!r}")
-        delimiter = self._separators.get(key) or separator(key.numbers)
+            raise build_operation_error(
+                node.operation, f"a read of a list returns a list or a string, not {value!r}"
+            )
+        delimiter = self._separators.get(key) or find_separator(key.numbers)
         if delimiter is None:
             raise _Ambiguous(
                 f"reads of {key.name} cannot be split into elements; end each value with a comma"
             )
         self._separators[key] = delimiter
-        return split(value, delimiter)
+        return split_joined(value, delimiter)
 
-    def _writer(self, node: Node, key: Key, value: Hashable) -> int:
+    def _find_writer(self, node: Node, key: Key, value: Hashable) -> int:
         """Returns the number of the write that produced a value which `node` read.
 
         Raises Violation or _Ambiguous.
@@ -289,10 +302,12 @@ class History:
         numbers = key.numbers.get(value)
         if numbers is None:
             if failed := self._failed.get((key.name, value)):
-                raise _bad_read("aborted read", node, f"saw the write #{failed.index}, which failed", failed)
+                raise _build_read_violation(
+                    "aborted read", node, f"saw the write #{failed.index}, which failed", failed
+                )
             if "(no key)" in self.keys and self.doubt:
                 raise _Ambiguous(self.doubt)  # a command on several keys may have written it
-            raise _bad_read("thin-air read", node, f"saw a value of {key.name} that nobody wrote")
+            raise _build_read_violation("thin-air read", node, f"saw a value of {key.name} that nobody wrote")
         if len(numbers) == 1 and (value is not None or key.is_list):
             return numbers[0]
         if (version := node.operation.version) and not key.is_list and not node.writes:
@@ -300,7 +315,9 @@ class History:
             if len(numbers) == 1:
                 return numbers[0]
         what = (
-            "is both deleted and initially empty" if value is None else f"got the value {short(value)} twice"
+            "is both deleted and initially empty"
+            if value is None
+            else f"got the value {abbreviate_value(value)} twice"
         )
         raise _Ambiguous(
             f"{key.name} {what}, so nobody knows which write #{node.operation.index} read; "
@@ -308,7 +325,7 @@ class History:
         )
 
 
-def separator(appended: Collection[Hashable]) -> str | int | None:
+def find_separator(appended: Collection[Hashable]) -> str | int | None:
     """Returns the character that ends each appended string, or else their common length, or else None."""
     texts = [value for value in appended if isinstance(value, str) and value]
     if len(texts) == len(appended):
@@ -319,12 +336,12 @@ def separator(appended: Collection[Hashable]) -> str | int | None:
     return None
 
 
-def split(text: str, by: str | int) -> list[Hashable]:
+def split_joined(text: str, delimiter: str | int) -> list[Hashable]:
     """Splits joined strings after each `delimiter`, or into pieces of that length if it is a number."""
-    if isinstance(by, int):
-        return [text[start : start + by] for start in range(0, len(text), by)]
-    *whole, rest = text.split(by)
-    return [*[element + by for element in whole], *([rest] if rest else [])]
+    if isinstance(delimiter, int):
+        return [text[start : start + delimiter] for start in range(0, len(text), delimiter)]
+    *whole, rest = text.split(delimiter)
+    return [*[element + delimiter for element in whole], *([rest] if rest else [])]
 
 
 def overlaps(before: Operation, operation: Operation) -> bool:
@@ -340,8 +357,8 @@ def _require_sequential(node: Node) -> None:
         before, operation = node.previous.operation, node.operation
         if overlaps(before, operation):
             why = f"overlaps event {before.index} of the same session; give each client its own session"
-            raise refuse(operation, why)
+            raise build_operation_error(operation, why)
 
 
-def _bad_read(anomaly: str, node: Node, why: str, *others: Operation) -> Violation:
-    return Violation(anomaly, f"{describe(node.operation)}: it {why}", [*others, node.operation])
+def _build_read_violation(anomaly: str, node: Node, why: str, *others: Operation) -> Violation:
+    return Violation(anomaly, f"{describe_operation(node.operation)}: it {why}", [*others, node.operation])

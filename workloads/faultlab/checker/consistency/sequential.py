@@ -13,14 +13,14 @@ import math
 import time
 from itertools import pairwise
 
-from faultlab.checker.consistency.graph import Cycle, Graph
-from faultlab.checker.consistency.history import History, Key, Node, Read
+from faultlab.checker.consistency.graph import Cycle, DependencyGraph
+from faultlab.checker.consistency.history import Key, Node, Read, ResolvedHistory
 from faultlab.checker.consistency.result import Undecided
 from faultlab.checker.consistency.visibility import (
-    longest_read,
+    find_longest_read,
+    find_unread_appends,
     order_elements,
     require_visible,
-    unread_appends,
 )
 
 _Readers = dict[tuple[Key, int], list[Read]]
@@ -28,20 +28,20 @@ _Readers = dict[tuple[Key, int], list[Read]]
 _INITIAL = -1
 
 
-def sequential(history: History) -> None:
+def check_sequential(history: ResolvedHistory) -> None:
     """Raises Cycle unless one order of all operations respects each session's order; Undecided if time runs
     out.
     """
-    if not _times_give_order(history):
-        find_order(Graph(history))
+    if not _has_order_suggested_by_times(history):
+        find_order(DependencyGraph(history))
 
 
-def is_easily_sequential(history: History) -> bool:
+def is_easily_sequential(history: ResolvedHistory) -> bool:
     """Whether a sequential order is found within half of the remaining time."""
     full_budget = history.budget
     history.budget = full_budget._replace(deadline=(time.monotonic() + full_budget.deadline) / 2)
     try:
-        sequential(history)
+        check_sequential(history)
     except (Cycle, Undecided):
         return False
     finally:
@@ -49,9 +49,9 @@ def is_easily_sequential(history: History) -> bool:
     return True
 
 
-def find_order(graph: Graph) -> None:
+def find_order(graph: DependencyGraph) -> None:
     """Searches for a sequential order that also respects the edges already in the graph."""
-    readers = _readers_of_registers(graph.history)
+    readers = _index_register_reads(graph.history)
     _order_lists(graph)
     untried: list[tuple[int, Node, Node]] = []
     while True:
@@ -71,7 +71,7 @@ def find_order(graph: Graph) -> None:
         graph.add(first, second, "assumed")
 
 
-def _readers_of_registers(history: History) -> _Readers:
+def _index_register_reads(history: ResolvedHistory) -> _Readers:
     readers: _Readers = {}
     for key in history.keys.values():
         for read in () if key.is_list else key.reads:
@@ -79,29 +79,29 @@ def _readers_of_registers(history: History) -> _Readers:
     return readers
 
 
-def _times_give_order(history: History) -> bool:
+def _has_order_suggested_by_times(history: ResolvedHistory) -> bool:
     """Returns whether there is a sequential order with each register's writes as `_guess_write_order` has
     them.
     """
-    graph, readers = Graph(history), _readers_of_registers(history)
+    graph, readers = DependencyGraph(history), _index_register_reads(history)
     _order_lists(graph)
     for key in history.keys.values():
         if key.is_list or not key.reads:
             continue
         history.budget.check()
-        for old, new in pairwise(_likely_order(key, readers)):
+        for old, new in pairwise(_guess_write_order(key, readers)):
             if old != _INITIAL:
                 graph.add(key.writers[old], key.writers[new], "assumed")
             for read in readers.get((key, old), ()):
                 graph.add(read.node, key.writers[new], "assumed")
     try:
-        graph.sorted()
+        graph.sort_topologically()
     except Cycle:
         return False
     return True
 
 
-def _likely_order(key: Key, readers: _Readers) -> list[int]:
+def _guess_write_order(key: Key, readers: _Readers) -> list[int]:
     """Guesses the order of a register's writes by their zones (see `faultlab.checker.search.zones`).
 
     Whatever the times are, it returns the initial value and then each write that took effect, once.
@@ -135,17 +135,17 @@ def _likely_order(key: Key, readers: _Readers) -> list[int]:
     return order
 
 
-def _order_lists(graph: Graph) -> None:
+def _order_lists(graph: DependencyGraph) -> None:
     for key in graph.history.keys.values():
         if key.is_list and key.reads:
             _order_list(graph, key)
 
 
-def _order_list(graph: Graph, key: Key) -> None:
+def _order_list(graph: DependencyGraph, key: Key) -> None:
     """Puts each read of a list before the appends that it lacks, which leaves nothing to search for."""
     order_elements(graph, key.reads)
-    longest = longest_read(key)
-    rest = unread_appends(longest)
+    longest = find_longest_read(key)
+    rest = find_unread_appends(longest)
     for read in key.reads:
         graph.history.budget.check()
         lacking = next((number for number in longest.observed if not read.elements >> number & 1), None)
@@ -153,16 +153,18 @@ def _order_list(graph: Graph, key: Key) -> None:
             graph.add(read.node, writer, "rw", read)
 
 
-def _saturate(graph: Graph, readers: _Readers) -> None:
+def _saturate(graph: DependencyGraph, readers: _Readers) -> None:
     """Derives edges from the rule that no write comes between a read and its source, until none is new."""
     size = -1
     while size != graph.size:
         size = graph.size
-        for node, past in graph.pasts():
+        for node, past in graph.iter_causal_pasts():
             for read in node.reads:
                 require_visible(graph, read, read.key.select(past))
             for key, number in node.writes.items():
-                for overwritten in list(graph.latest(key, graph.earlier[key][number])) or [_INITIAL]:
+                for overwritten in list(graph.iter_latest_writes(key, graph.earlier[key][number])) or [
+                    _INITIAL
+                ]:
                     for read in readers.get((key, overwritten), ()):
                         graph.add(read.node, node, "rw", read)
 
@@ -170,9 +172,9 @@ def _saturate(graph: Graph, readers: _Readers) -> None:
 class _Execution:
     """Executes the operations in an order of the graph. A write waits for all reads of the old value."""
 
-    def __init__(self, graph: Graph, readers: _Readers) -> None:
+    def __init__(self, graph: DependencyGraph, readers: _Readers) -> None:
         self._readers = readers
-        self._predecessors = graph.sorted()
+        self._predecessors = graph.sort_topologically()
         self._successors: dict[Node, list[Node]] = {node: [] for node in self._predecessors}
         self._due: dict[Node, float] = {}
         """The time by which each operation had evidently taken effect."""
@@ -193,11 +195,11 @@ class _Execution:
 
         On a deadlock, returns a blocked write and the write that it should perhaps precede.
         """
-        ready = sorted(self._entry(node) for node, count in self._waiting.items() if not count)
+        ready = sorted(self._build_heap_entry(node) for node, count in self._waiting.items() if not count)
         blocked: dict[Key, list[Node]] = {}
         while ready:
             node = heapq.heappop(ready)[-1]
-            if (obstacle := self._obstacle(node)) is not None:
+            if (obstacle := self._find_pending_reader(node)) is not None:
                 blocked.setdefault(obstacle[0], []).append(node)
                 continue
             del self._waiting[node]
@@ -213,10 +215,10 @@ class _Execution:
                 if not self._waiting[successor]:
                     woken.append(successor)
             for candidate in woken:
-                heapq.heappush(ready, self._entry(candidate))
-        return self._deadlock() if self._waiting else None
+                heapq.heappush(ready, self._build_heap_entry(candidate))
+        return self._pick_pair_from_deadlock() if self._waiting else None
 
-    def _entry(self, node: Node) -> tuple[bool, float, int, Node]:
+    def _build_heap_entry(self, node: Node) -> tuple[bool, float, int, Node]:
         """Returns the node's entry for the ready queue.
 
         Operations that nobody reads from go first: they block nothing.
@@ -224,7 +226,7 @@ class _Execution:
         blocks = any(write in self._readers for write in node.writes.items())
         return blocks, self._due[node], node.operation.index, node
 
-    def _obstacle(self, node: Node) -> tuple[Key, Node] | None:
+    def _find_pending_reader(self, node: Node) -> tuple[Key, Node] | None:
         """Returns a key that the node writes, and another node that has yet to read its current value."""
         for key in node.writes:
             for reader in self._unread.get(key, ()):
@@ -232,14 +234,14 @@ class _Execution:
                     return key, reader
         return None
 
-    def _deadlock(self) -> tuple[Node, Node]:
+    def _pick_pair_from_deadlock(self) -> tuple[Node, Node]:
         """Follows who waits for whom around a cycle, and returns its most doubtful pair of writes."""
         node = next(iter(self._waiting))
         pairs: list[tuple[Node, Node]] = []
         visited: dict[Node, int] = {}
         while node not in visited:
             visited[node] = len(pairs)
-            if not self._waiting[node] and (obstacle := self._obstacle(node)):
+            if not self._waiting[node] and (obstacle := self._find_pending_reader(node)):
                 pairs.append((node, self._current[obstacle[0]]))
                 node = obstacle[1]
             else:

@@ -14,9 +14,9 @@ from enum import Enum
 from itertools import chain, groupby
 from typing import NamedTuple
 
-from faultlab.checker.consistency.graph import Cycle, Edge, Graph, read_edges, session_edges
-from faultlab.checker.consistency.history import History, Key, Node, Read, members
-from faultlab.checker.consistency.visibility import inversions
+from faultlab.checker.consistency.graph import Cycle, DependencyGraph, Edge, read_edges, session_edges
+from faultlab.checker.consistency.history import Key, Node, Read, ResolvedHistory, iter_set_bits
+from faultlab.checker.consistency.visibility import find_inversions
 
 
 class Guarantee(Enum):
@@ -60,42 +60,44 @@ class _View:
     """Maps each write in `returned` to the writes that it is newer than: those `known` when it was read."""
 
 
-def check_sessions(guarantees: tuple[Guarantee, ...], history: History) -> None:
+def check_sessions(guarantees: tuple[Guarantee, ...], history: ResolvedHistory) -> None:
     """Raises Cycle unless every session has all of the guarantees."""
     steps = history
     if history.transactional:
-        Graph(history).sorted()  # transactions may read from each other although their steps have an order
-        steps = history.step_by_step()
+        DependencyGraph(
+            history
+        ).sort_topologically()  # transactions may read from each other although their steps have an order
+        steps = history.split_transactions()
         history.doubt = history.doubt or steps.doubt
-    _Check(guarantees, steps).run()
+    _SessionCheck(guarantees, steps).run()
 
 
-class _Check:
-    def __init__(self, guarantees: tuple[Guarantee, ...], history: History) -> None:
+class _SessionCheck:
+    def __init__(self, guarantees: tuple[Guarantee, ...], history: ResolvedHistory) -> None:
         self._guarantees = guarantees
-        self._graph = graph = Graph(history)
+        self._graph = graph = DependencyGraph(history)
         self._carried = {key: [0] * len(key.writers) for key in history.keys.values() if key.is_list}
         registers = [key for key in history.keys.values() if key.writers and not key.is_list]
         self._by_version = {key: order for key in registers if (order := _version_order(key))}
         if len(self._by_version) < len(registers):
-            graph.close()
+            graph.compute_write_order()
         graph.earlier.update(self._by_version)
 
     def run(self) -> None:
         views: dict[tuple[Hashable, Key], _View] = {}
-        for read, required in self._requirements():
+        for read, required in self._iter_requirements():
             if read.key.is_list or not read.observed:
                 if missing := required & ~read.elements:
-                    raise self._missed(read, missing.bit_length() - 1, [])
+                    raise self._build_missed_write_cycle(read, missing.bit_length() - 1, [])
             elif not self._may_return(
                 views.setdefault((read.node.session, read.key), _View()), read, required
             ):
                 raise self._explain(read, required)
         for key, carried in self._carried.items():
-            for edge in inversions(key, carried) if any(carried) else ():
-                raise Cycle(self._graph, [*self._graph.path(edge.after, edge.before), edge])
+            for edge in find_inversions(key, carried) if any(carried) else ():
+                raise Cycle(self._graph, [*self._graph.find_path(edge.after, edge.before), edge])
 
-    def _requirements(self) -> Iterator[tuple[Read, int]]:
+    def _iter_requirements(self) -> Iterator[tuple[Read, int]]:
         """Yields each read with the writes of its key that it must see."""
         own_writes, own_reads, pass_writes, pass_reads = (
             guarantee in self._guarantees for guarantee in Guarantee
@@ -126,10 +128,10 @@ class _Check:
     def _may_return(self, view: _View, read: Read, required: int) -> bool:
         """Returns whether the read's result fits the session's view of the register, and updates the view."""
         source, earlier = read.observed[0], self._graph.earlier[read.key]
-        for number in self._graph.latest(read.key, required & ~view.known):
+        for number in self._graph.iter_latest_writes(read.key, required & ~view.known):
             view.overwritten |= earlier[number]
             view.known |= earlier[number] | 1 << number
-        for number in members(view.returned & view.known):
+        for number in iter_set_bits(view.returned & view.known):
             view.overwritten |= view.hidden.pop(number)
         view.returned = view.returned & ~view.known | 1 << source
         view.hidden[source] = view.known & ~(1 << source)
@@ -138,50 +140,55 @@ class _Check:
     def _explain(self, read: Read, required: int) -> Cycle:
         """Finds the required write that is newer than the one that the read returned, and why it is."""
         key, source = read.key, read.observed[0]
-        if (newer := self._covering(key, required & ~(1 << source), source)) is not None:
-            return self._missed(read, newer, self._older(key, source, newer))
-        for other, its_required in self._requirements():
+        if (newer := self._find_same_or_newer(key, required & ~(1 << source), source)) is not None:
+            return self._build_missed_write_cycle(read, newer, self._prove_older(key, source, newer))
+        for other, its_required in self._iter_requirements():
             if (other.key, other.node.session) != (key, read.node.session) or other.observed in (
                 (),
                 (source,),
             ):
                 continue
             between = other.observed[0]
-            hidden, newer = self._covering(key, its_required, source), self._covering(key, required, between)
+            hidden, newer = (
+                self._find_same_or_newer(key, its_required, source),
+                self._find_same_or_newer(key, required, between),
+            )
             if hidden is not None and newer is not None:
                 premises = [
-                    *self._older(key, source, hidden),
-                    *self._obligation(key.writers[hidden], other),
+                    *self._prove_older(key, source, hidden),
+                    *self._find_obligation_path(key.writers[hidden], other),
                     Edge(key.writers[hidden], key.writers[between], "ww", other),
-                    *self._older(key, between, newer),
+                    *self._prove_older(key, between, newer),
                 ]
-                return self._missed(read, newer, premises)
+                return self._build_missed_write_cycle(read, newer, premises)
         raise AssertionError("a write is overwritten only by a required write or through an earlier read")
 
-    def _covering(self, key: Key, writes: int, number: int) -> int | None:
+    def _find_same_or_newer(self, key: Key, writes: int, number: int) -> int | None:
         """Returns one of `writes` that is the write `number` or a newer one."""
         earlier = self._graph.earlier[key]
         return min(
-            (write for write in members(writes) if write == number or earlier[write] >> number & 1),
+            (write for write in iter_set_bits(writes) if write == number or earlier[write] >> number & 1),
             default=None,
         )
 
-    def _older(self, key: Key, old: int, new: int) -> list[Edge]:
+    def _prove_older(self, key: Key, old: int, new: int) -> list[Edge]:
         """Returns the edges that show that the write `old` precedes the write `new`; none if they are the
         same.
         """
         if old == new:
             return []
         ends = key.writers[old], key.writers[new]
-        return [Edge(*ends, "version")] if key in self._by_version else self._graph.path(*ends)
+        return [Edge(*ends, "version")] if key in self._by_version else self._graph.find_path(*ends)
 
-    def _missed(self, read: Read, number: int, premises: list[Edge]) -> Cycle:
+    def _build_missed_write_cycle(self, read: Read, number: int, premises: list[Edge]) -> Cycle:
         writer = read.key.writers[number]
         return Cycle(
-            self._graph, [*self._obligation(writer, read), Edge(read.node, writer, "rw", read)], premises
+            self._graph,
+            [*self._find_obligation_path(writer, read), Edge(read.node, writer, "rw", read)],
+            premises,
         )
 
-    def _obligation(self, writer: Node, read: Read) -> list[Edge]:
+    def _find_obligation_path(self, writer: Node, read: Read) -> list[Edge]:
         """Returns the path by which one of the guarantees obliges the read to see the writer."""
         for shape in chain.from_iterable(guarantee.value for guarantee in self._guarantees):
             # Walk the shape backwards from the read, keeping a path from each node that is reached.

@@ -2,17 +2,17 @@
 
 from typing import Any
 
-from faultlab.checker.models.base import refuse
-from faultlab.checker.models.transactions import steps_of
-from faultlab.checker.values import in_json
+from faultlab.checker.models.base import build_operation_error
+from faultlab.checker.models.transactions import parse_steps
+from faultlab.checker.values import format_json
 from faultlab.history.operations import READS, Operation
 from faultlab.history.steps import has_steps
 
 Step = tuple[str, str, Any]
 """The function (`r`, `w`, `append`, or another that only `eventual` can check), the key and the value."""
 
-_LONGEST_VALUE = 32
-_MOST_STEPS = 8
+_MAX_VALUE_LENGTH = 32
+_MAX_STEPS = 8
 _VERBS = {"r": "read {key} = {value}", "w": "wrote {key} = {value}", "append": "appended {value} to {key}"}
 
 
@@ -28,20 +28,20 @@ def session_of(operation: Operation) -> int | str:
     return operation.process if operation.session is None else operation.session
 
 
-def steps(operation: Operation) -> list[Step]:
+def list_steps(operation: Operation) -> list[Step]:
     """Returns an operation's reads and writes, without reads that got no response.
 
     Raises HistoryError if malformed.
     """
     if is_transaction(operation):
-        return steps_of(operation, ("r", "w", "append"))
+        return parse_steps(operation, ("r", "w", "append"))
     f, value = operation.f, operation.value
     key = "(no key)" if operation.key is None else operation.key
     if f in READS:
         return [("r", key, operation.result)] if operation.outcome == "ok" else []
     if f == "cas":
         if not isinstance(value, list) or len(value) != 2:
-            raise refuse(operation, f"the value of cas is [expected, new], not {value!r}")
+            raise build_operation_error(operation, f"the value of cas is [expected, new], not {value!r}")
         # The model kv records a cas that did not swap as ok with the result 0.
         return [] if operation.result == 0 else [("r", key, value[0]), ("w", key, value[1])]
     if f == "delete":
@@ -50,21 +50,21 @@ def steps(operation: Operation) -> list[Step]:
     return [("w" if plain else f, key, value)]
 
 
-def short(value: Any) -> str:
+def abbreviate_value(value: Any) -> str:
     """Formats a value, keeping the end of a long one, where a list has its latest elements."""
-    text = in_json(value)
-    return text if len(text) <= _LONGEST_VALUE else f"…{text[-_LONGEST_VALUE:]}"
+    text = format_json(value)
+    return text if len(text) <= _MAX_VALUE_LENGTH else f"…{text[-_MAX_VALUE_LENGTH:]}"
 
 
-def describe(operation: Operation) -> str:
+def describe_operation(operation: Operation) -> str:
     """Describes an operation in one line, such as `#7 session 2 at demo-1 read x = 5`."""
-    operation_steps = steps(operation)
+    operation_steps = list_steps(operation)
     phrases = [
-        _VERBS.get(f, "changed {key}").format(key=key, value=short(value))
+        _VERBS.get(f, "changed {key}").format(key=key, value=abbreviate_value(value))
         for f, key, value in operation_steps
     ]
-    if len(phrases) > _MOST_STEPS:
-        phrases[_MOST_STEPS:] = [f"and {len(phrases) - _MOST_STEPS} more steps"]
+    if len(phrases) > _MAX_STEPS:
+        phrases[_MAX_STEPS:] = [f"and {len(phrases) - _MAX_STEPS} more steps"]
     member = f" at {operation.last_member}" if operation.last_member else ""
     outcome = {"ok": "", "fail": " (failed)", "info": " (no answer)"}[operation.outcome]
     return f"#{operation.index} session {session_of(operation)}{member} {', '.join(phrases)}{outcome}"

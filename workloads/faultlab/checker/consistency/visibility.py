@@ -3,13 +3,13 @@
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 
-from faultlab.checker.consistency.graph import Cycle, Edge, Graph
+from faultlab.checker.consistency.graph import Cycle, DependencyGraph, Edge
 from faultlab.checker.consistency.history import Key, Node, Read
 from faultlab.checker.consistency.result import Violation
-from faultlab.checker.consistency.steps import describe
+from faultlab.checker.consistency.steps import describe_operation
 
 
-def require_visible(graph: Graph, read: Read, required: int, *, order: bool = True) -> None:
+def require_visible(graph: DependencyGraph, read: Read, required: int, *, order: bool = True) -> None:
     """Raises Cycle if the read misses one of the `required` writes of its key.
 
     A register hides all writes but one. With `order`, edges are added that make that one the latest.
@@ -17,27 +17,27 @@ def require_visible(graph: Graph, read: Read, required: int, *, order: bool = Tr
     key = read.key
     if key.is_list or not read.observed:
         if missing := required & ~read.elements:
-            raise _missed(graph, read, missing.bit_length() - 1)
+            raise _build_missed_write_cycle(graph, read, missing.bit_length() - 1)
         return
     source, earlier = read.observed[0], graph.earlier[key]
-    for number in graph.latest(key, required & ~(earlier[source] | 1 << source)):
+    for number in graph.iter_latest_writes(key, required & ~(earlier[source] | 1 << source)):
         if earlier[number] >> source & 1:
-            raise _missed(graph, read, number)
+            raise _build_missed_write_cycle(graph, read, number)
         if order:
             graph.add(key.writers[number], key.writers[source], "ww", read)
 
 
-def _missed(graph: Graph, read: Read, number: int) -> Cycle:
+def _build_missed_write_cycle(graph: DependencyGraph, read: Read, number: int) -> Cycle:
     writer = read.key.writers[number]
     back = Edge(read.node, writer, "rw", read, graph.round)
-    return Cycle(graph, [*graph.path(writer, read.node, graph.round), back])
+    return Cycle(graph, [*graph.find_path(writer, read.node, graph.round), back])
 
 
 def _distinct_lists(reads: Iterable[Read]) -> Iterable[Read]:
     return {(read.key, read.observed): read for read in reads if read.elements}.values()
 
 
-def order_elements(graph: Graph, reads: Iterable[Read]) -> None:
+def order_elements(graph: DependencyGraph, reads: Iterable[Read]) -> None:
     """Adds edges that order appends as these reads list them."""
     for read in _distinct_lists(reads):
         graph.history.budget.check()
@@ -45,7 +45,7 @@ def order_elements(graph: Graph, reads: Iterable[Read]) -> None:
             graph.add(read.key.writers[first], read.key.writers[second], "ww", read)
 
 
-def inversions(key: Key, earlier: Sequence[int]) -> Iterator[Edge]:
+def find_inversions(key: Key, earlier: Sequence[int]) -> Iterator[Edge]:
     """Yields an edge for each pair of appends that a read lists in the opposite order to `earlier`."""
     for read in _distinct_lists(key.reads):
         later = read.elements
@@ -55,12 +55,12 @@ def inversions(key: Key, earlier: Sequence[int]) -> Iterator[Edge]:
                 yield Edge(key.writers[number], key.writers[wrong.bit_length() - 1], "ww", read)
 
 
-def longest_read(key: Key) -> Read:
+def find_longest_read(key: Key) -> Read:
     """Returns the longest read of a list that was read."""
     return max(key.reads, key=lambda read: (len(read.observed), read.shows_own))
 
 
-def unread_appends(longest: Read) -> list[Node]:
+def find_unread_appends(longest: Read) -> list[Node]:
     """Returns the transactions that took effect and appended to the list, but are missing from its longest
     read.
     """
@@ -71,19 +71,19 @@ def unread_appends(longest: Read) -> list[Node]:
     ]
 
 
-def require_prefixes(graph: Graph, key: Key) -> None:
+def require_prefixes(graph: DependencyGraph, key: Key) -> None:
     """Raises Violation unless all reads of a list are prefixes of one sequence.
 
     The list only grows at its end, so edges are added that put the appends which nobody read last.
     """
     if not key.is_list or not key.reads:
         return
-    longest = longest_read(key)
+    longest = find_longest_read(key)
     listed = longest.listed
     for read in key.reads:
         if (own := read.listed) != listed[: len(own)]:
             both = [read.node.operation, longest.node.operation]
-            message = f"{'; '.join(map(describe, both))}. Neither read of {key.name} is a prefix of the other"
+            message = f"{'; '.join(map(describe_operation, both))}. Neither read of {key.name} is a prefix of the other"
             raise Violation("incompatible order", message, both)
-    for writer in unread_appends(longest) if listed else ():
+    for writer in find_unread_appends(longest) if listed else ():
         graph.add(key.writers[listed[-1]], writer, "ww", longest)

@@ -6,9 +6,9 @@ versions stays open, `search` tries the possibilities. `descriptions` explains a
 """
 
 from faultlab.checker.isolation.check import check_isolation
-from faultlab.checker.isolation.levels import LEVELS, level_named
+from faultlab.checker.isolation.levels import LEVELS, get_level
 from faultlab.checker.isolation.result import Anomaly, Edge, IsolationResult
-from faultlab.checker.isolation.words import as_dependencies, draw, explain, reason
+from faultlab.checker.isolation.words import as_dependencies, draw, explain, explain_edge
 
 __all__ = [
     "LEVELS",
@@ -19,6 +19,6 @@ __all__ = [
     "check_isolation",
     "draw",
     "explain",
-    "level_named",
-    "reason",
+    "explain_edge",
+    "get_level",
 ]

@@ -4,12 +4,12 @@ from collections.abc import Sequence
 from itertools import chain, pairwise, product, takewhile
 from typing import Any, Final
 
-from faultlab.checker.consistency.steps import steps
-from faultlab.checker.isolation.cycles import Link, Shape, shape_of
+from faultlab.checker.consistency.steps import list_steps
+from faultlab.checker.isolation.cycles import Link, Shape, classify_cycle
 from faultlab.checker.isolation.graph import Label
-from faultlab.checker.isolation.levels import Level, Order, Rule, level_of
+from faultlab.checker.isolation.levels import Level, Order, Rule, find_weakest_level
 from faultlab.checker.isolation.result import Anomaly, Edge
-from faultlab.checker.isolation.search import MOST_CASES
+from faultlab.checker.isolation.search import MAX_CASES
 from faultlab.checker.isolation.transactions import Finding, Key, Transactions
 from faultlab.checker.values import freeze, thaw
 from faultlab.history.operations import Operation
@@ -37,12 +37,12 @@ _CYCLES: Final = {
 """A description that fits every cycle of each class. `_everyday_name` has the names of particular cycles."""
 
 
-def forbidden_by(finding: Finding) -> Level:
+def weakest_forbidding_level(finding: Finding) -> Level:
     """Returns the weakest level that forbids a finding."""
-    return level_of(_FINDINGS[finding.name][2], Order.NONE)
+    return find_weakest_level(_FINDINGS[finding.name][2], Order.NONE)
 
 
-def of_finding(transactions: Transactions, finding: Finding) -> Anomaly:
+def anomaly_from_finding(transactions: Transactions, finding: Finding) -> Anomaly:
     """Builds the anomaly for a finding.
 
     A lost update gets a cycle: each transaction missed the other's write.
@@ -51,15 +51,17 @@ def of_finding(transactions: Transactions, finding: Finding) -> Anomaly:
     cycle: tuple[Edge, ...] = ()
     if finding.name == "lost-update":
         (one, other), label = finding.transactions, Label("rw", "missed", finding.key)
-        cycle = _edges(transactions, [Link(one, other, label), Link(other, one, label)])
+        cycle = _build_edges(transactions, [Link(one, other, label), Link(other, one, label)])
         if not _may_overlap(transactions, one, other):
             name = finding.name  # P4 is an interleaving; a failover loses updates without one
     values = [[*map(thaw, value)] if type(value) is list else thaw(value) for value in finding.values]
     operations = tuple(map(transactions.operation, dict.fromkeys(finding.transactions)))
-    return Anomaly(name, plain, forbidden_by(finding).name, operations, cycle, finding.key.name, (*values,))
+    return Anomaly(
+        name, plain, weakest_forbidding_level(finding).name, operations, cycle, finding.key.name, (*values,)
+    )
 
 
-def of_cycle(
+def anomaly_from_cycle(
     transactions: Transactions, shape: Shape, cycle: Sequence[Link], others: Sequence[Sequence[Link]] = ()
 ) -> Anomaly:
     """Builds the anomaly for a cycle. If it rests on assumptions, `others` are the other cases' cycles."""
@@ -68,23 +70,23 @@ def of_cycle(
     keys = {link.label.key.name for link in all_links if link.label.key}
     return Anomaly(
         shape.name,
-        _plain_name(transactions, shape, [cycle, *others]),
+        _choose_plain_name(transactions, shape, [cycle, *others]),
         shape.level.name,
         tuple(map(transactions.operation, numbers)),
-        _edges(transactions, cycle),
+        _build_edges(transactions, cycle),
         keys.pop() if len(keys) == 1 else None,
-        other_cases=tuple(_edges(transactions, other) for other in others),
+        other_cases=tuple(_build_edges(transactions, other) for other in others),
     )
 
 
-def of_cases(transactions: Transactions, level: Level, cycles: list[list[Link]]) -> Anomaly:
+def anomaly_from_cases(transactions: Transactions, level: Level, cycles: list[list[Link]]) -> Anomaly:
     """Builds the anomaly for a refutation by cases.
 
     It proves only that this level is not met, even if a weaker level forbids the cycles of some cases.
     """
-    cycle = max(cycles, key=lambda case: (shape_of(case).rule, shape_of(case).order, -len(case)))
-    bases = {shape_of(case).base for case in cycles}
-    alike = len(bases) == 1 and len(cycles) < MOST_CASES
+    cycle = max(cycles, key=lambda case: (classify_cycle(case).rule, classify_cycle(case).order, -len(case)))
+    bases = {classify_cycle(case).base for case in cycles}
+    alike = len(bases) == 1 and len(cycles) < MAX_CASES
     if level.rule == Rule.SERIAL:
         base = "G2-item"
     elif alike:
@@ -92,7 +94,7 @@ def of_cases(transactions: Transactions, level: Level, cycles: list[list[Link]])
     else:
         base = "G-SI"
     others = [case for case in cycles if case is not cycle]
-    return of_cycle(transactions, Shape(base, level.rule, level.order), cycle, others)
+    return anomaly_from_cycle(transactions, Shape(base, level.rule, level.order), cycle, others)
 
 
 def _may_overlap(transactions: Transactions, one: int, other: int) -> bool:
@@ -103,12 +105,13 @@ def _may_overlap(transactions: Transactions, one: int, other: int) -> bool:
     return not (apart or (in_turn and transactions.sessions[one] == transactions.sessions[other]))
 
 
-def _plain_name(transactions: Transactions, shape: Shape, cases: Sequence[Sequence[Link]]) -> str:
+def _choose_plain_name(transactions: Transactions, shape: Shape, cases: Sequence[Sequence[Link]]) -> str:
     """Returns the everyday name of an anomaly if one fits every case, and otherwise a general description."""
     names = {
-        _everyday_name(transactions, case) if shape_of(case).base == shape.base else None for case in cases
+        _everyday_name(transactions, case) if classify_cycle(case).base == shape.base else None
+        for case in cases
     }
-    if len(names) == 1 and len(cases) < MOST_CASES and (name := names.pop()):
+    if len(names) == 1 and len(cases) < MAX_CASES and (name := names.pop()):
         return name
     return _EVERY_ORDER if len(cases) > 1 else _CYCLES[shape.base]
 
@@ -137,73 +140,75 @@ def _name_with_one_miss(
         return "stale read"
     if entry.key is not key or key is None:
         return "read skew" if entry.kind == "wr" else None
-    if reread(transactions, reader, key):
+    if has_non_repeatable_read(transactions, reader, key):
         return "non-repeatable read"
     on_one_key = all(link.label.key is key for link in cycle)
-    first = next(f for f, name, _ in steps(transactions.operation(reader)) if name == key.name)
+    first = next(f for f, name, _ in list_steps(transactions.operation(reader)) if name == key.name)
     return "lost update" if entry.kind == "ww" and on_one_key and first == "r" else None
 
 
-def reread(transactions: Transactions, number: int, key: Key) -> bool:
+def has_non_repeatable_read(transactions: Transactions, number: int, key: Key) -> bool:
     """Whether a transaction read different values of a key before it wrote any. It then lost no update."""
-    key_steps = [(f, value) for f, name, value in steps(transactions.operation(number)) if name == key.name]
+    key_steps = [
+        (f, value) for f, name, value in list_steps(transactions.operation(number)) if name == key.name
+    ]
     return len({freeze(value or None) for _, value in takewhile(lambda step: step[0] == "r", key_steps)}) > 1
 
 
-def _edges(transactions: Transactions, cycle: Sequence[Link]) -> tuple[Edge, ...]:
+def _build_edges(transactions: Transactions, cycle: Sequence[Link]) -> tuple[Edge, ...]:
     edges: list[Edge] = []
     for link in cycle:
         before, after = transactions.operation(link.before), transactions.operation(link.after)
         kind, reason, key = link.label
-        values = (key.name, *_values(link, key, before, after)) if key else ()
+        values = (key.name, *_find_edge_values(link, key, before, after)) if key else ()
         edges.append(Edge(before.index, after.index, kind, reason, *values))
     return tuple(edges)
 
 
-def _values(link: Link, key: Key, before: Operation, after: Operation) -> tuple[Any, Any]:
+def _find_edge_values(link: Link, key: Key, before: Operation, after: Operation) -> tuple[Any, Any]:
     """Returns what each of the two transactions read or wrote, of the steps that make the edge."""
     if link.label.kind == "wr":
-        return _write_and_its_read(key, _written(before, key), _read(after, key))
+        return _find_wr_values(key, _values_written(before, key), _values_read(after, key))
     if link.label.kind == "rw":
-        return _read_and_missed_write(key, _read(before, key), _written(after, key))
-    return _two_writes(link, key, _written(before, key), _written(after, key))
+        return _find_rw_values(key, _values_read(before, key), _values_written(after, key))
+    return _find_ww_values(link, key, _values_written(before, key), _values_written(after, key))
 
 
-def _read(operation: Operation, key: Key) -> list[Any]:
+def _values_read(operation: Operation, key: Key) -> list[Any]:
     """Returns the results of a transaction's reads of a key."""
-    return [value for f, name, value in steps(operation) if name == key.name and f == "r"]
+    return [value for f, name, value in list_steps(operation) if name == key.name and f == "r"]
 
 
-def _written(operation: Operation, key: Key) -> list[Any]:
+def _values_written(operation: Operation, key: Key) -> list[Any]:
     """Returns the values that a transaction wrote or appended to a key."""
-    return [value for f, name, value in steps(operation) if name == key.name and f != "r"]
+    return [value for f, name, value in list_steps(operation) if name == key.name and f != "r"]
 
 
-def _shows(key: Key, read: Any, written: Any) -> bool:
+def _read_includes(key: Key, read: Any, written: Any) -> bool:
     """Whether the result of a read is the written value or, for a list, contains it."""
     if key.function == "append":
         return freeze(written) in map(freeze, read or ())
     return freeze(written) == freeze(read)
 
 
-def _write_and_its_read(key: Key, writes: list[Any], reads: list[Any]) -> tuple[Any, Any]:
+def _find_wr_values(key: Key, writes: list[Any], reads: list[Any]) -> tuple[Any, Any]:
     """Returns (write, read): the first read that shows one of the writes, and the last one that it shows."""
     pairs = product(reads, reversed(writes))
-    return next((write, read) for read, write in pairs if _shows(key, read, write))
+    return next((write, read) for read, write in pairs if _read_includes(key, read, write))
 
 
-def _read_and_missed_write(key: Key, reads: list[Any], writes: list[Any]) -> tuple[Any, Any]:
+def _find_rw_values(key: Key, reads: list[Any], writes: list[Any]) -> tuple[Any, Any]:
     """Returns (read, write): the first read that misses one of the writes, and the write that it misses."""
     if key.function != "append":
         writes = writes[-1:]  # Others can see only a transaction's last write to a register.
     for read in reads:
         for write in writes:
-            if not _shows(key, read, write):
+            if not _read_includes(key, read, write):
                 return read, write
     return reads[0], writes[0]
 
 
-def _two_writes(link: Link, key: Key, firsts: list[Any], seconds: list[Any]) -> tuple[Any, Any]:
+def _find_ww_values(link: Link, key: Key, firsts: list[Any], seconds: list[Any]) -> tuple[Any, Any]:
     """Returns the two values that make a ww edge: one of the earlier transaction, and one of the later."""
     if link.label.reason == "next":
         for read in (key.longest, *[read for _, read in key.strays]):

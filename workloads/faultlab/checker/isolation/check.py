@@ -8,12 +8,18 @@ from typing import Final
 
 import msgspec
 
-from faultlab.checker.consistency.check import collector_paused
+from faultlab.checker.consistency.check import pause_garbage_collector
 from faultlab.checker.consistency.result import Undecided
-from faultlab.checker.isolation.anomalies import forbidden_by, of_cases, of_cycle, of_finding, reread
-from faultlab.checker.isolation.cycles import shortest_cycles
-from faultlab.checker.isolation.graph import Graph, Timeline, has_equal_times, has_times
-from faultlab.checker.isolation.levels import LEVELS, Level, Order, Rule, level_named, level_of
+from faultlab.checker.isolation.anomalies import (
+    anomaly_from_cases,
+    anomaly_from_cycle,
+    anomaly_from_finding,
+    has_non_repeatable_read,
+    weakest_forbidding_level,
+)
+from faultlab.checker.isolation.cycles import find_shortest_cycles
+from faultlab.checker.isolation.graph import IsolationGraph, Timeline, has_equal_times, has_times
+from faultlab.checker.isolation.levels import LEVELS, Level, Order, Rule, find_weakest_level, get_level
 from faultlab.checker.isolation.resolve import Resolver
 from faultlab.checker.isolation.result import Anomaly, IsolationResult
 from faultlab.checker.isolation.search import refute
@@ -21,10 +27,10 @@ from faultlab.checker.isolation.transactions import Transactions, from_operation
 from faultlab.checker.isolation.versions import Resolved
 from faultlab.checker.isolation.words import explain
 from faultlab.checker.result import Verdict
-from faultlab.checker.values import in_json, thaw
+from faultlab.checker.values import format_json, thaw
 from faultlab.history.operations import Operation
 
-_MOST_RESOLVED: Final = 200_000
+_MAX_RESOLVE_WORK: Final = 200_000
 """Bounds the ways to match ambiguous reads with writes, times the number of transactions."""
 _SLACKS: Final = (30, 100)
 """How many lines late a transaction may be recorded, in the orders that are tried first."""
@@ -38,9 +44,9 @@ _TOO_COARSE: Final = (
 )
 
 
-@collector_paused()
+@pause_garbage_collector()
 def check_isolation(
-    operations: Iterable[Operation], level: str, *, survey: bool = False, time_limit_s: float = 60
+    operations: Iterable[Operation], level: str, *, all_levels: bool = False, time_limit_s: float = 60
 ) -> IsolationResult:
     """Checks transactions of `["append", key, element]`, `["w", key, value]` and `["r", key, result]`.
 
@@ -48,16 +54,16 @@ def check_isolation(
     time limit bounds the search that registers and unread appends may need; all other work is linear.
     Raises UnknownModelError, and HistoryError for a malformed operation or an element that is appended twice.
     """
-    started, required_level = time.monotonic(), level_named(level)
-    return check_transactions(from_operations(operations), required_level, survey, started, time_limit_s)
+    started, required_level = time.monotonic(), get_level(level)
+    return check_transactions(from_operations(operations), required_level, all_levels, started, time_limit_s)
 
 
 def check_transactions(
-    transactions: Transactions, level: Level, survey: bool, started: float, time_limit_s: float
+    transactions: Transactions, level: Level, all_levels: bool, started: float, time_limit_s: float
 ) -> IsolationResult:
     """Like `check_isolation`. `started` is the value of `time.monotonic()` before the history was read."""
-    levels = [other for other in LEVELS.values() if survey or level.includes(other)]
-    judge = _Judge(transactions, time.monotonic() + time_limit_s)
+    levels = [other for other in LEVELS.values() if all_levels or level.includes(other)]
+    judge = _LevelChecker(transactions, time.monotonic() + time_limit_s)
     judge.decide(levels)
     verdict = judge.verdicts[level.name]
     anomalies = sorted(judge.anomalies.values(), key=lambda anomaly: list(LEVELS).index(anomaly.level))
@@ -83,7 +89,7 @@ def check_transactions(
     )
 
 
-class _Judge:
+class _LevelChecker:
     """Decides isolation levels for one history, and collects the verdicts, the anomalies and the doubts."""
 
     def __init__(self, transactions: Transactions, deadline: float) -> None:
@@ -100,42 +106,51 @@ class _Judge:
         for finding in self.resolved.findings.values():
             # Such a transaction is internally inconsistent, which the same levels forbid.
             misnamed = finding.name == "lost-update" and any(
-                reread(self.transactions, number, finding.key) for number in finding.transactions
+                has_non_repeatable_read(self.transactions, number, finding.key)
+                for number in finding.transactions
             )
-            if top.includes(forbidden_by(finding)) and not misnamed:
-                self._keep(of_finding(self.transactions, finding))
+            if top.includes(weakest_forbidding_level(finding)) and not misnamed:
+                self._record_anomalies(anomaly_from_finding(self.transactions, finding))
         # Most histories meet their level, and then one graph answers for all.
-        proofs = None if self.anomalies else self._decide(top, share=0.7 if len(levels) > 1 else 1)
+        proofs = None if self.anomalies else self._decide_level(top, share=0.7 if len(levels) > 1 else 1)
         for level in levels:
             if self.verdicts.get(level.name) == "valid":
                 continue
-            if not self._violated(level):
-                self._keep(*(proofs if level is top and proofs is not None else self._decide(level, 0.5)))
+            if not self._is_violated(level):
+                self._record_anomalies(
+                    *(proofs if level is top and proofs is not None else self._decide_level(level, 0.5))
+                )
             elif level.order == Order.NONE:  # for the other kinds of anomaly
-                self._keep(*(proofs if level is top and proofs else self._cycles(self._graph(level))))
+                self._record_anomalies(
+                    *(
+                        proofs
+                        if level is top and proofs
+                        else self._find_cycle_anomalies(self._build_graph(level))
+                    )
+                )
         for level in levels:
-            if self._violated(level):
+            if self._is_violated(level):
                 self.verdicts[level.name] = "invalid"
 
-    def _violated(self, level: Level) -> bool:
+    def _is_violated(self, level: Level) -> bool:
         return any(level.includes(LEVELS[anomaly.level]) for anomaly in self.anomalies.values())
 
-    def _keep(self, *anomalies: Anomaly) -> None:
+    def _record_anomalies(self, *anomalies: Anomaly) -> None:
         """Records the anomalies, keeping of each kind the one with the shortest cycle."""
         for anomaly in anomalies:
             kind = anomaly.name, anomaly.plain, anomaly.level
             if len(anomaly.cycle) < len(self.anomalies.setdefault(kind, anomaly).cycle):
                 self.anomalies[kind] = anomaly
 
-    def _graph(self, level: Level) -> Graph:
-        return Graph(self.transactions, self.resolved, level)
+    def _build_graph(self, level: Level) -> IsolationGraph:
+        return IsolationGraph(self.transactions, self.resolved, level)
 
-    def _cycles(self, graph: Graph) -> list[Anomaly]:
-        unordered = graph.unordered()
-        cycles = shortest_cycles(graph, unordered) if unordered else {}
-        return [of_cycle(self.transactions, shape, cycle) for shape, cycle in cycles.items()]
+    def _find_cycle_anomalies(self, graph: IsolationGraph) -> list[Anomaly]:
+        unordered = graph.find_unordered_nodes()
+        cycles = find_shortest_cycles(graph, unordered) if unordered else {}
+        return [anomaly_from_cycle(self.transactions, shape, cycle) for shape, cycle in cycles.items()]
 
-    def _decide(self, level: Level, share: float) -> list[Anomaly]:
+    def _decide_level(self, level: Level, share: float) -> list[Anomaly]:
         """Returns the anomalies that refute a level; if there are none, sets the level's verdict.
 
         It may use the fraction `share` of the time that is left.
@@ -155,25 +170,27 @@ class _Judge:
 
     def _refute(self, resolved: Resolved, level: Level, deadline: float) -> list[Anomaly]:
         """Returns proofs against the level, or none if it is met. Raises Undecided."""
-        proofs = self._refute_graph(Graph(self.transactions, resolved, level, by_lines=True), deadline)
+        proofs = self._refute_graph(
+            IsolationGraph(self.transactions, resolved, level, by_lines=True), deadline
+        )
         if proofs and level.order == Order.REAL_TIME and has_equal_times(self.transactions):
-            proofs = self._refute_graph(Graph(self.transactions, resolved, level), deadline)
+            proofs = self._refute_graph(IsolationGraph(self.transactions, resolved, level), deadline)
             if not proofs:
                 raise Undecided(_TOO_COARSE if has_times(self.transactions) else _NO_TIMES)
         return proofs
 
-    def _refute_graph(self, graph: Graph, deadline: float) -> list[Anomaly]:
-        if not graph.unordered(guess=True):
+    def _refute_graph(self, graph: IsolationGraph, deadline: float) -> list[Anomaly]:
+        if not graph.find_unordered_nodes(guess=True):
             return []
-        if proofs := self._cycles(graph):
+        if proofs := self._find_cycle_anomalies(graph):
             return proofs
         # `map` frees each graph before the next one is built.
-        if any(map(partial(_finds_order, deadline=deadline), self._stricter(graph))):
+        if any(map(partial(_finds_order, deadline=deadline), self._iter_stricter_graphs(graph))):
             return []
         cases = refute(graph, deadline)
-        return [of_cases(self.transactions, graph.level, cases)] if cases else []
+        return [anomaly_from_cases(self.transactions, graph.level, cases)] if cases else []
 
-    def _stricter(self, graph: Graph) -> Iterator[Graph]:
+    def _iter_stricter_graphs(self, graph: IsolationGraph) -> Iterator[IsolationGraph]:
         """Yields graphs that allow only some of this one's orders, and are far easier to search.
 
         Databases mostly keep to real time, at least for their writers, whatever they promise. Each choice
@@ -183,42 +200,50 @@ class _Judge:
         if level.order == Order.REAL_TIME:
             return
         if level.rule == Rule.SNAPSHOT and all(key.function != "w" for key in transactions.keys):
-            yield Graph(transactions, resolved, level_of(Rule.SERIAL, level.order))  # needs no search
+            yield IsolationGraph(
+                transactions, resolved, find_weakest_level(Rule.SERIAL, level.order)
+            )  # needs no search
         if has_times(transactions):
-            yield Graph(transactions, resolved, level_of(level.rule, Order.REAL_TIME), by_lines=True)
+            yield IsolationGraph(
+                transactions, resolved, find_weakest_level(level.rule, Order.REAL_TIME), by_lines=True
+            )
             writers: set[int] = set()
             for key in transactions.keys:
                 writers.update(key.writer.values())
             committed = [number for number in sorted(writers) if resolved.committed[number]]
             timeline = Timeline(committed, transactions.starts, transactions.ends)
-            yield Graph(transactions, resolved, level, punctual=timeline)
+            yield IsolationGraph(transactions, resolved, level, punctual=timeline)
             return
         lines = list(range(len(transactions)))
         committed = list(compress(lines, resolved.committed))
         for slack in _SLACKS:
             timeline = Timeline(committed, [line - slack for line in lines], lines)
-            yield Graph(transactions, resolved, level, punctual=timeline)
+            yield IsolationGraph(transactions, resolved, level, punctual=timeline)
         if level.order == Order.NONE:
-            yield Graph(transactions, resolved, level_of(level.rule, Order.SESSION))
+            yield IsolationGraph(transactions, resolved, find_weakest_level(level.rule, Order.SESSION))
 
     def _refute_each_matching(self, level: Level, deadline: float) -> list[Anomaly]:
         """Tries each way to match the ambiguous reads with writes. Raises Undecided."""
         ambiguous = self.resolver.ambiguous
         name, _, value = next(iter(ambiguous))
         what = (
-            "is both initially and later null" if value is None else f"got {in_json(thaw(value)):.80} twice"
+            "is both initially and later null"
+            if value is None
+            else f"got {format_json(thaw(value)):.80} twice"
         )
         doubt = Undecided(f"{name} {what}, so nobody knows which write a read saw; write unique values")
         undecided, proofs = False, list[Anomaly]()
         for tried, sources in enumerate(product(*ambiguous.values())):
-            if tried * len(self.transactions) > _MOST_RESOLVED or time.monotonic() > deadline:
+            if tried * len(self.transactions) > _MAX_RESOLVE_WORK or time.monotonic() > deadline:
                 raise doubt
             resolved = self.resolver.resolve(dict(zip(ambiguous, sources, strict=True)))
             findings = [
-                finding for finding in resolved.findings.values() if level.includes(forbidden_by(finding))
+                finding
+                for finding in resolved.findings.values()
+                if level.includes(weakest_forbidding_level(finding))
             ]
             try:
-                found = [of_finding(self.transactions, finding) for finding in findings[:1]]
+                found = [anomaly_from_finding(self.transactions, finding) for finding in findings[:1]]
                 if not (found := found or self._refute(resolved, level, deadline)):
                     return []
                 proofs = proofs or found
@@ -229,9 +254,9 @@ class _Judge:
         return [msgspec.structs.replace(proofs[0], level=level.name, ambiguous=True)]
 
 
-def _finds_order(graph: Graph, deadline: float) -> bool:
+def _finds_order(graph: IsolationGraph, deadline: float) -> bool:
     """Returns whether an order is found within half of the time that is left. False proves nothing."""
-    if graph.unordered():
+    if graph.find_unordered_nodes():
         return False
     try:
         return not graph.open_keys() or not refute(graph, (time.monotonic() + deadline) / 2)

@@ -9,18 +9,22 @@ from typing import Final
 import msgspec
 
 from faultlab.checker.consistency import drawing
-from faultlab.checker.consistency.check import collector_paused, too_many_events, within_limit
+from faultlab.checker.consistency.check import (
+    build_too_many_events_error,
+    enforce_event_limit,
+    pause_garbage_collector,
+)
 from faultlab.checker.errors import CheckerError
 from faultlab.checker.isolation.check import check_transactions
 from faultlab.checker.isolation.levels import LEVELS, SPELLINGS
 from faultlab.checker.isolation.names import ALL
-from faultlab.checker.isolation.reading import is_too_long, read_regular
-from faultlab.checker.isolation.related import BELOW, RELATED, with_related
+from faultlab.checker.isolation.reading import is_too_long, read_regular_file
+from faultlab.checker.isolation.related import NEXT_WEAKER_LEVEL, RELATED, add_related_levels
 from faultlab.checker.isolation.result import IsolationResult
 from faultlab.checker.isolation.transactions import from_operations
 from faultlab.checker.isolation.words import draw
 from faultlab.history.events import Event
-from faultlab.history.keyed import with_keys
+from faultlab.history.keyed import extract_keys
 from faultlab.history.operations import NEMESIS, pair_events
 from faultlab.history.reading import HistoryReader
 from faultlab.history.steps import has_steps
@@ -43,7 +47,7 @@ _NOTES: Final = {
 }
 
 
-@collector_paused()
+@pause_garbage_collector()
 def check_file(
     path: Path, events: HistoryReader, model: str | None, level: str, time_limit_s: float
 ) -> IsolationResult:
@@ -57,14 +61,14 @@ def check_file(
     if is_file and is_too_long(path):
         if model is None:
             next(
-                islice(_of_transactions(events), _FIRST_EVENTS, None), None
+                islice(_require_transactions(events), _FIRST_EVENTS, None), None
             )  # The missing model comes first.
-        raise too_many_events(checked)
-    transactions = read_regular(path) if is_file else None
+        raise build_too_many_events_error(checked)
+    transactions = read_regular_file(path) if is_file else None
     if transactions is None:
-        stream = within_limit(events, checked)
-        operations = pair_events(_of_transactions(stream) if model is None else stream)
-        transactions = from_operations(with_keys(operations))
+        stream = enforce_event_limit(events, checked)
+        operations = pair_events(_require_transactions(stream) if model is None else stream)
+        transactions = from_operations(extract_keys(operations))
     else:
         events.has_success = "ok" in transactions.outcomes
     for key in transactions.keys:
@@ -74,12 +78,12 @@ def check_file(
         return check_transactions(transactions, SPELLINGS[level], False, started, time_limit_s)
     deadline = time.monotonic() + time_limit_s
     result = check_transactions(transactions, LEVELS[DEFAULT], True, started, time_limit_s)
-    result = with_related(result, transactions, deadline)
+    result = add_related_levels(result, transactions, deadline)
     elapsed_ms = round((time.monotonic() - started) * 1000, 3)
     return msgspec.structs.replace(result, consistency=ALL, elapsed_ms=elapsed_ms)
 
 
-def _of_transactions(events: Iterable[Event]) -> Iterator[Event]:
+def _require_transactions(events: Iterable[Event]) -> Iterator[Event]:
     """Yields the events, but raises CheckerError early if the history does not begin with a transaction."""
     stream, has_transaction, has_clients = iter(events), False, False
     for event in stream:
@@ -96,18 +100,18 @@ def _of_transactions(events: Iterable[Event]) -> Iterator[Event]:
     yield from stream
 
 
-def lines(result: IsolationResult, asked: str | None = None) -> list[str]:
+def format_result(result: IsolationResult, requested_level: str | None = None) -> list[str]:
     """Returns the lines of a result: the verdict, for `all` a table of the levels, and the proofs.
 
     `requested_level` is the level as the user spelled it, if they gave one.
     """
     text = [f"{result.result}: {result.message} ({result.consistency}, {result.elapsed_ms / 1000:.2f} s)"]
-    if asked is None:
+    if requested_level is None:
         text.append(f"Note: these are {result.model} transactions; --consistency all checks every level.")
-    elif note := _NOTES.get(asked) or _NOTES.get(result.consistency):
+    elif note := _NOTES.get(requested_level) or _NOTES.get(result.consistency):
         text.append(f"Note: {note}.")
     if result.consistency == ALL:
-        text += ["", *_table(result)]
+        text += ["", *_format_level_table(result)]
     for anomaly in result.anomalies:
         text += ["", f"{anomaly.title}, forbidden from {anomaly.level} on:", *draw(anomaly)]
     if violation := result.violation:
@@ -117,11 +121,11 @@ def lines(result: IsolationResult, asked: str | None = None) -> list[str]:
     return text
 
 
-def _table(result: IsolationResult) -> Iterator[str]:
+def _format_level_table(result: IsolationResult) -> Iterator[str]:
     names = list(LEVELS)
-    names[names.index(BELOW.name) + 1 : 0] = RELATED
+    names[names.index(NEXT_WEAKER_LEVEL.name) + 1 : 0] = RELATED
     for name in names:
-        verdict, level = result.levels[name], LEVELS.get(name, BELOW)
+        verdict, level = result.levels[name], LEVELS.get(name, NEXT_WEAKER_LEVEL)
         reasons = [anomaly.title for anomaly in result.anomalies if level.includes(LEVELS[anomaly.level])]
         if verdict == "unknown":
             reasons = ["as above" if result.doubts[name] == result.message else result.doubts[name]]

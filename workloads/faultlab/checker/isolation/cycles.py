@@ -5,10 +5,10 @@ from collections.abc import Container, Iterator, Sequence
 from itertools import chain
 from typing import Final, NamedTuple
 
-from faultlab.checker.isolation.graph import Graph, Label
-from faultlab.checker.isolation.levels import Level, Order, Rule, level_of
+from faultlab.checker.isolation.graph import IsolationGraph, Label
+from faultlab.checker.isolation.levels import Level, Order, Rule, find_weakest_level
 
-_MOST_VISITS: Final = 300_000
+_MAX_VISITS: Final = 300_000
 """After so many nodes, no further search for a shorter cycle begins."""
 _SUFFIXES: Final = {Order.NONE: "", Order.SESSION: "-process", Order.REAL_TIME: "-realtime"}
 
@@ -36,10 +36,10 @@ class Shape(NamedTuple):
     @property
     def level(self) -> Level:
         """The weakest level that forbids cycles of this class."""
-        return level_of(self.rule, self.order)
+        return find_weakest_level(self.rule, self.order)
 
 
-def shape_of(cycle: Sequence[Link]) -> Shape:
+def classify_cycle(cycle: Sequence[Link]) -> Shape:
     """Classifies a cycle by the kinds of its edges."""
     kinds = [link.label.kind for link in cycle]
     if "realtime" in kinds:
@@ -60,26 +60,28 @@ def shape_of(cycle: Sequence[Link]) -> Shape:
     return Shape(base, rule, order)
 
 
-def shortest_cycles(graph: Graph, unordered: list[int]) -> dict[Shape, list[Link]]:
+def find_shortest_cycles(graph: IsolationGraph, unordered: list[int]) -> dict[Shape, list[Link]]:
     """Returns the shortest cycle found of each class; at least one, if `unordered` is not empty."""
-    components = sorted(_components(graph.successors, unordered), key=len)
+    components = sorted(_find_strong_components(graph.successors, unordered), key=len)
     labels = graph.labels(chain.from_iterable(components))
     found: dict[Shape, list[Link]] = {}
     visits = 0
     for component in components:
         inside = set(component)
-        for origin in _origins(graph, component):
-            nodes, visited = _cycle_through(graph, origin, inside)
+        for origin in _rank_origins(graph, component):
+            nodes, visited = _find_cycle_through(graph, origin, inside)
             edges = zip(nodes, [*nodes[1:], nodes[0]], strict=True)
-            cycle = links(graph, [(a, labels[a][graph.successors[a].index(b)]) for a, b in edges])
-            if len(cycle) <= len(found.setdefault(shape := shape_of(cycle), cycle)) - 1:
+            cycle = to_transaction_cycle(
+                graph, [(a, labels[a][graph.successors[a].index(b)]) for a, b in edges]
+            )
+            if len(cycle) <= len(found.setdefault(shape := classify_cycle(cycle), cycle)) - 1:
                 found[shape] = cycle
-            if (visits := visits + visited + len(nodes)) > _MOST_VISITS:
+            if (visits := visits + visited + len(nodes)) > _MAX_VISITS:
                 return found
     return found
 
 
-def _origins(graph: Graph, component: list[int]) -> list[int]:
+def _rank_origins(graph: IsolationGraph, component: list[int]) -> list[int]:
     """Returns the nodes of transactions, first those with an edge back in time, which every cycle needs."""
     count, starts, ends = graph.count, graph.transactions.starts, graph.transactions.ends
 
@@ -90,7 +92,7 @@ def _origins(graph: Graph, component: list[int]) -> list[int]:
     return sorted(sorted(node for node in component if node < graph.first_hub), key=backwardness)
 
 
-def _cycle_through(graph: Graph, origin: int, inside: Container[int]) -> tuple[list[int], int]:
+def _find_cycle_through(graph: IsolationGraph, origin: int, inside: Container[int]) -> tuple[list[int], int]:
     """Returns the cycle through a node with the fewest transactions, and how many nodes it took to find."""
     parents: dict[int, int] = {}
     queue = deque([(origin, origin)])
@@ -110,7 +112,7 @@ def _cycle_through(graph: Graph, origin: int, inside: Container[int]) -> tuple[l
                 (queue.appendleft if free else queue.append)((after, node))
 
 
-def links(graph: Graph, steps: list[tuple[int, Label | None]]) -> list[Link]:
+def to_transaction_cycle(graph: IsolationGraph, steps: list[tuple[int, Label | None]]) -> list[Link]:
     """Turns a cycle of nodes, each with the label of the edge that leaves it, into one of transactions."""
     steps = [(node, label) for node, label in steps if node < graph.first_hub]
     while graph.shift:
@@ -133,7 +135,7 @@ def links(graph: Graph, steps: list[tuple[int, Label | None]]) -> list[Link]:
     return [Link(before, after, label) for (before, label), after in zip(leaving, afters, strict=True)]
 
 
-def _components(successors: list[list[int]], roots: list[int]) -> Iterator[list[int]]:
+def _find_strong_components(successors: list[list[int]], roots: list[int]) -> Iterator[list[int]]:
     """Yields the strongly connected components of more than one node (Tarjan's algorithm)."""
     done = len(successors) + 1
     low = [0] * len(successors)

@@ -26,7 +26,7 @@ class Label(NamedTuple):
     key: Key | None = None
 
 
-class Bundle(NamedTuple):
+class EdgeGroup(NamedTuple):
     """Edges from `befores[i]` to `afters[i]` with one label.
 
     Edges from a start to its own commit have no label.
@@ -45,7 +45,7 @@ class Timeline(NamedTuple):
     ends: list[int]
 
 
-class Graph:
+class IsolationGraph:
     """The dependency graph of a history for one isolation level.
 
     Nodes are numbers: first the commits, numbered like their transactions, then the starts, then the hubs.
@@ -69,14 +69,14 @@ class Graph:
         self.shift = self.count if level.rule == Rule.SNAPSHOT else 0
         """The distance from a transaction's commit to its start."""
         self.first_hub = self.size = self.count + self.shift
-        self.bundles: list[Bundle] = []
+        self.bundles: list[EdgeGroup] = []
         """Where two edges join the same nodes, the one that makes the better proof is first."""
         if self.shift:
-            self.bundles.append(Bundle(None, range(self.shift, self.first_hub), range(self.count)))
+            self.bundles.append(EdgeGroup(None, range(self.shift, self.first_hub), range(self.count)))
         for versions in resolved.versions:
             self._add_writes(versions)
         for versions in resolved.versions if level.rule >= Rule.FLOW else ():
-            self._depend(Label("wr", "saw", versions.key), *versions.wr)
+            self._add_dependencies(Label("wr", "saw", versions.key), *versions.wr)
         for versions in resolved.versions if level.rule >= Rule.SNAPSHOT else ():
             self._add_overwrites(versions)
         # Real time includes the order of sessions, unless times are equal or uncertain.
@@ -90,7 +90,7 @@ class Graph:
         self._degrees = [0] * self.size
         self._link(self.bundles)
 
-    def _link(self, bundles: Iterable[Bundle]) -> None:
+    def _link(self, bundles: Iterable[EdgeGroup]) -> None:
         successors, degrees = self.successors, self._degrees
         for _, befores, afters in bundles:
             for before, after in zip(befores, afters, strict=True):
@@ -98,33 +98,33 @@ class Graph:
                     successors[before].append(after)
                     degrees[after] += 1
 
-    def _starts(self, numbers: Sequence[int]) -> Sequence[int]:
+    def _to_start_nodes(self, numbers: Sequence[int]) -> Sequence[int]:
         shift = self.shift
         return [number + shift for number in numbers] if shift else numbers
 
-    def _depend(self, label: Label, befores: Sequence[int], afters: Sequence[int]) -> None:
+    def _add_dependencies(self, label: Label, befores: Sequence[int], afters: Sequence[int]) -> None:
         """Adds edges from commits to starts."""
         if shift := self.shift:
             # A loop stays a loop, which is ignored.
             afters = [b if a == b else b + shift for a, b in zip(befores, afters, strict=True)]
         if befores:
-            self.bundles.append(Bundle(label, befores, afters))
+            self.bundles.append(EdgeGroup(label, befores, afters))
 
     def _add_writes(self, versions: Versions) -> None:
         key, last = versions.key, versions.start.last
-        self._depend(Label("ww", "next", key), *versions.ww)
+        self._add_dependencies(Label("ww", "next", key), *versions.ww)
         if not versions.loose:
             return
         firsts = [run.first for run in versions.loose]
         if key.function == "append" and last >= 0:
-            self._depend(Label("ww", "unread", key), [last] * len(firsts), firsts)
+            self._add_dependencies(Label("ww", "unread", key), [last] * len(firsts), firsts)
         unbroken = versions.updater if key.function == "append" else last
         if unbroken >= 0 and self.level.rule >= Rule.SNAPSHOT:
-            self._depend(Label("ww", "unbroken", key), [unbroken] * len(firsts), firsts)
+            self._add_dependencies(Label("ww", "unbroken", key), [unbroken] * len(firsts), firsts)
 
     def _add_overwrites(self, versions: Versions) -> None:
         label = Label("rw", "missed", versions.key)
-        self.bundles.append(Bundle(label, self._starts(versions.rw.befores), versions.rw.afters))
+        self.bundles.append(EdgeGroup(label, self._to_start_nodes(versions.rw.befores), versions.rw.afters))
         if not (versions.loose and versions.start.readers):
             return
         firsts = [run.first for run in versions.loose]
@@ -132,11 +132,11 @@ class Graph:
         # more than these would, or else its update was lost, which is a finding of its own.
         writers = set(firsts)
         readers = [number for number in versions.start.readers if number not in writers]
-        hub = self._hubs(1)[0]
-        self.bundles.append(Bundle(label, self._starts(readers), [hub] * len(readers)))
-        self.bundles.append(Bundle(label, [hub] * len(firsts), firsts))
+        hub = self._allocate_hubs(1)[0]
+        self.bundles.append(EdgeGroup(label, self._to_start_nodes(readers), [hub] * len(readers)))
+        self.bundles.append(EdgeGroup(label, [hub] * len(firsts), firsts))
 
-    def _hubs(self, count: int) -> range:
+    def _allocate_hubs(self, count: int) -> range:
         self.size += count
         return range(self.size - count, self.size)
 
@@ -146,7 +146,7 @@ class Graph:
         for number, (earlier, later) in transactions.widened.items():
             starts[number] += earlier
             ends[number] -= later
-        starts, ends = _with_lines(transactions, starts, ends)
+        starts, ends = _break_ties_by_line(transactions, starts, ends)
         sessions: dict[int | str, list[int]] = {}
         for number in compress(range(self.count), self.resolved.committed):
             sessions.setdefault(transactions.sessions[number], []).append(number)
@@ -156,7 +156,7 @@ class Graph:
     def _add_real_time(self, by_lines: bool) -> None:
         starts, ends = self.transactions.starts, self.transactions.ends
         if by_lines and has_equal_times(self.transactions):
-            starts, ends = _with_lines(self.transactions, starts, ends)
+            starts, ends = _break_ties_by_line(self.transactions, starts, ends)
         members = list(compress(range(self.count), self.resolved.committed))
         self._add_timeline(Label("realtime", "realtime"), members, starts, ends)
 
@@ -173,18 +173,18 @@ class Graph:
         # For each member, how many members had finished when it began.
         finished_counts = list(map(bisect_left, repeat(times), map(starts.__getitem__, members)))
         cuts = sorted({0, *finished_counts})
-        hubs = self._hubs(len(cuts) - 1)
+        hubs = self._allocate_hubs(len(cuts) - 1)
         hub_at = dict(zip(cuts[1:], hubs, strict=True))
         entered = chain.from_iterable(map(repeat, hubs, map(int.__sub__, cuts[1:], cuts)))
         followers = list(compress(members, finished_counts))
-        nodes = followers if commits else self._starts(followers)
+        nodes = followers if commits else self._to_start_nodes(followers)
         self.bundles += [
-            Bundle(label, finished[: cuts[-1]], list(entered)),
-            Bundle(label, hubs[:-1], hubs[1:]),
-            Bundle(label, list(map(hub_at.__getitem__, filter(None, finished_counts))), nodes),
+            EdgeGroup(label, finished[: cuts[-1]], list(entered)),
+            EdgeGroup(label, hubs[:-1], hubs[1:]),
+            EdgeGroup(label, list(map(hub_at.__getitem__, filter(None, finished_counts))), nodes),
         ]
 
-    def placing(self, first: Run, second: Run) -> Iterator[tuple[Kind, int, int]]:
+    def iter_ordering_edges(self, first: Run, second: Run) -> Iterator[tuple[Kind, int, int]]:
         """Yields the (kind, before, after) edges that put one run of a key's versions before another."""
         yield "ww", first.last, second.first + self.shift
         for reader in first.readers:
@@ -201,7 +201,7 @@ class Graph:
             if len(versions.loose) > 1 and (self.shift or versions.key.function != "append")
         ]
 
-    def unordered(self, *, guess: bool = False) -> list[int]:
+    def find_unordered_nodes(self, *, guess: bool = False) -> list[int]:
         """Returns the nodes on or behind a cycle (Kahn's algorithm).
 
         With `guess`, the loose versions of each key are ordered as their writers finished.
@@ -210,7 +210,7 @@ class Graph:
         guessed: list[tuple[int, int]] = []
         for versions in self.open_keys() if guess else ():
             for runs in pairwise(run for run in versions.loose if run.first != versions.updater):
-                for _, before, after in self.placing(*runs):
+                for _, before, after in self.iter_ordering_edges(*runs):
                     guessed.append((before, after))
         for before, after in guessed:
             successors[before].append(after)
@@ -246,7 +246,7 @@ def has_equal_times(transactions: Transactions) -> bool:
     return not set(transactions.starts).isdisjoint(acknowledged)
 
 
-def _with_lines(
+def _break_ties_by_line(
     transactions: Transactions, starts: list[int], ends: list[int]
 ) -> tuple[list[int], list[int]]:
     """Returns start and end times that are all distinct, with the event's number as the least significant

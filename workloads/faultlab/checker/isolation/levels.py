@@ -124,13 +124,13 @@ SPELLINGS: Final[Mapping[str, Level]] = _index_by_spelling()
 """The levels by their own names and by Elle's."""
 
 
-def level_named(name: str) -> Level:
+def get_level(name: str) -> Level:
     """Looks a level up by its own name or Elle's. Raises UnknownModelError."""
     if name not in SPELLINGS:
         raise UnknownModelError(f"there is no isolation level {name!r}; there are {', '.join(LEVELS)}")
     return SPELLINGS[name]
 
 
-def level_of(rule: Rule, order: Order) -> Level:
+def find_weakest_level(rule: Rule, order: Order) -> Level:
     """Returns the weakest level that has at least this rule and this order."""
     return next(level for level in _LEVELS if level.rule >= rule and level.order >= order)

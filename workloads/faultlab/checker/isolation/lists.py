@@ -26,10 +26,10 @@ def resolve_list(key: Key, resolved: Resolved) -> None:
     listed = set(order)
     if key.strays or len(listed) < len(order) or not listed <= key.writer.keys():
         # Some read is wrong at read committed, so only the order of the writes is still of interest.
-        reads = _check_elements(key, resolved, [(reader, order), *key.strays])
+        reads = _remove_invalid_elements(key, resolved, [(reader, order), *key.strays])
         longest = max(reads, key=lambda read: len(read[1]))
         if other := next((read for read in reads if read[1] != longest[1][: len(read[1])]), None):
-            _diverged(key, resolved, reads, other, longest)
+            _record_divergence(key, resolved, reads, other, longest)
             return
         reader, order = longest
         readers, lengths = [], []
@@ -62,7 +62,7 @@ def _add_versions(
     resolved.versions.append(Versions(key, wr, rw, ww, start, loose, updater))
 
 
-def _check_elements(key: Key, resolved: Resolved, reads: list[_Read]) -> list[_Read]:
+def _remove_invalid_elements(key: Key, resolved: Resolved, reads: list[_Read]) -> list[_Read]:
     """Records a finding for each element that should not be there, and returns the reads without such
     elements.
     """
@@ -80,7 +80,7 @@ def _check_elements(key: Key, resolved: Resolved, reads: list[_Read]) -> list[_R
     return cleaned
 
 
-def _diverged(key: Key, resolved: Resolved, reads: list[_Read], one: _Read, other: _Read) -> None:
+def _record_divergence(key: Key, resolved: Resolved, reads: list[_Read], one: _Read, other: _Read) -> None:
     """Records that two reads of a list disagree on its order.
 
     Each read still orders the appends in it, so those edges are added unless they contradict each other.

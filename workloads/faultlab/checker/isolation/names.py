@@ -29,7 +29,7 @@ _NEAREST: Final = {
 _KNOWN: Final = ("linearizable", *CONSISTENCY_MODELS, *SPELLINGS, ALL)
 
 
-def known_name(name: str) -> str:
+def validate_consistency_name(name: str) -> str:
     """Returns the name, without the colon of an EDN keyword. Raises UnknownModelError."""
     name = name.removeprefix(":")
     if name in _KNOWN:

@@ -16,7 +16,7 @@ from faultlab.history import limits
 from faultlab.history.events import Event, EventType, HistoryError
 from faultlab.history.forms import numbered_lines
 from faultlab.history.operations import NEMESIS, Operation, pair_events
-from faultlab.history.source import DAMAGED, open_plain
+from faultlab.history.source import DECOMPRESSION_ERRORS, open_plain
 
 
 class _Line(msgspec.Struct, rename="camel", gc=False):
@@ -50,18 +50,26 @@ def is_too_long(path: Path) -> bool:
         with open_plain(path) as stream:
             for _, text in islice(numbered_lines(stream), max_events + 1):
                 decode(text)
-    except (msgspec.DecodeError, HistoryError, ValueError, RecursionError, *DAMAGED):
+    except (msgspec.DecodeError, HistoryError, ValueError, RecursionError, *DECOMPRESSION_ERRORS):
         return False
     return True
 
 
-def read_regular(path: Path) -> Transactions | None:
+def read_regular_file(path: Path) -> Transactions | None:
     """Returns the transactions of a file, or None if it needs the general reader. Raises OSError."""
     if not path.is_file():
         return None  # a pipe cannot be read twice
     try:
-        transactions = _read(path)
-    except (msgspec.DecodeError, HistoryError, LookupError, TypeError, ValueError, RecursionError, *DAMAGED):
+        transactions = _read_transactions(path)
+    except (
+        msgspec.DecodeError,
+        HistoryError,
+        LookupError,
+        TypeError,
+        ValueError,
+        RecursionError,
+        *DECOMPRESSION_ERRORS,
+    ):
         return None
     keys = transactions.keys
     has_list_in_register = any(key.function == "w" and (key.readers or key.strays) for key in keys)
@@ -69,23 +77,23 @@ def read_regular(path: Path) -> Transactions | None:
     return None if has_list_in_register or two_spellings else transactions
 
 
-def _read(path: Path) -> Transactions:
+def _read_transactions(path: Path) -> Transactions:
     texts: list[tuple[bytes, bytes | None]] = []
 
     @cache
     def operation(number: int) -> Operation:
-        events = [_event(text) for text in texts[number] if text]
+        events = [_decode_event(text) for text in texts[number] if text]
         index, completion = transactions.invocations[number], transactions.completions[number]
         return msgspec.structs.replace(
             pair_events(events)[0], index=index, completion=completion if len(events) > 1 else None
         )
 
-    def add(index: int, invoke: _Line, number: int, ending: _Line) -> None:
-        outcome = "info" if ending is invoke else ending.type
-        transactions.add(outcome, ending.value if outcome == "ok" else invoke.value)
+    def add(index: int, invoke: _Line, number: int, completion_line: _Line) -> None:
+        outcome = "info" if completion_line is invoke else completion_line.type
+        transactions.add(outcome, completion_line.value if outcome == "ok" else invoke.value)
         transactions.sessions.append(invoke.process if invoke.session is None else invoke.session)
         transactions.starts.append(invoke.time)
-        transactions.ends.append(invoke.time if outcome == "info" else ending.time)
+        transactions.ends.append(invoke.time if outcome == "info" else completion_line.time)
         transactions.invocations.append(index)
         transactions.completions.append(number)
 
@@ -118,7 +126,7 @@ def _read(path: Path) -> Transactions:
     return transactions
 
 
-def _event(text: bytes) -> Event:
+def _decode_event(text: bytes) -> Event:
     record: dict[str, Any] = msgspec.json.decode(text)
     notes = {name: record[name] for name in ("member", "error") if isinstance(record.get(name), str)}
     fields = [record.get(name) for name in ("process", "type", "f", "key", "value", "time")]

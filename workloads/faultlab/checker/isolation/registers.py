@@ -14,12 +14,12 @@ Read = tuple[str, int, Hashable]
 """A key's name, the reader and the value."""
 
 
-def sources(key: Key) -> Iterator[tuple[Read, list[int]]]:
+def find_possible_sources(key: Key) -> Iterator[tuple[Read, list[int]]]:
     """Yields each read with the transactions that it may have read from: one, if values are unique.
 
     Writers that would make the read an anomaly are left out, unless there are no others.
     """
-    overwritten = _overwritten(key)
+    overwritten = _find_overwritten_writes(key)
     for number, value in key.scalars:
         writers = [INITIAL] if value is None else []
         if value in key.writer:
@@ -30,7 +30,7 @@ def sources(key: Key) -> Iterator[tuple[Read, list[int]]]:
         yield (key.name, number, value), writers
 
 
-def _overwritten(key: Key) -> set[tuple[int, Hashable]]:
+def _find_overwritten_writes(key: Key) -> set[tuple[int, Hashable]]:
     """Returns the writes whose transaction left another value in the key."""
     final = {number: second for number, _, second in key.previous}
     return {(number, first) for number, first, _ in key.previous if first != final[number]}
@@ -38,7 +38,7 @@ def _overwritten(key: Key) -> set[tuple[int, Hashable]]:
 
 def resolve_register(key: Key, resolved: Resolved, source_of: Mapping[Read, int]) -> None:
     """Adds the key's versions and findings. Reads that `source_of` lacks are left out."""
-    overwritten = _overwritten(key)
+    overwritten = _find_overwritten_writes(key)
     wr, rw = Pairs([], []), Pairs([], [])
     readers: dict[int, list[int]] = {}
     for number, value in key.scalars:

@@ -21,33 +21,35 @@ from faultlab.history.operations import Operation
 
 RELATED: Final = ("readCommitted", "readAtomic", "causal")
 """The levels that are added. Each includes the ones before it."""
-BELOW: Final = LEVELS["strong-session-read-committed"]
-_ABOVE: Final = LEVELS["strongSessionSnapshotIsolation"]
+NEXT_WEAKER_LEVEL: Final = LEVELS["strong-session-read-committed"]
+_NEXT_STRONGER_LEVEL: Final = LEVELS["strongSessionSnapshotIsolation"]
 
 
-def with_related(survey: IsolationResult, transactions: Transactions, deadline: float) -> IsolationResult:
+def add_related_levels(
+    result: IsolationResult, transactions: Transactions, deadline: float
+) -> IsolationResult:
     """Returns the result with verdicts on `RELATED` added. `deadline` is a value of `time.monotonic()`."""
-    levels, doubts = dict(survey.levels), dict(survey.doubts)
-    if levels[_ABOVE.name] == "valid" or levels[BELOW.name] == "invalid":
-        levels |= dict.fromkeys(RELATED, levels[_ABOVE.name])
-        return msgspec.structs.replace(survey, levels=levels)
+    levels, doubts = dict(result.levels), dict(result.doubts)
+    if levels[_NEXT_STRONGER_LEVEL.name] == "valid" or levels[NEXT_WEAKER_LEVEL.name] == "invalid":
+        levels |= dict.fromkeys(RELATED, levels[_NEXT_STRONGER_LEVEL.name])
+        return msgspec.structs.replace(result, levels=levels)
     operations = sorted(map(transactions.operation, range(len(transactions))), key=attrgetter("index"))
     for index, name in enumerate(RELATED):
-        related_result = _check(operations, name, deadline)
+        related_result = _check_related_level(operations, name, deadline)
         if related_result.result == "invalid":
-            stronger = [level.name for level in LEVELS.values() if level.includes(_ABOVE)]
+            stronger = [level.name for level in LEVELS.values() if level.includes(_NEXT_STRONGER_LEVEL)]
             levels |= dict.fromkeys((*RELATED[index:], *stronger), related_result.result)
-            message = survey.message if survey.result == "invalid" else related_result.message
-            survey = msgspec.structs.replace(
-                survey, result="invalid", message=message, violation=related_result
+            message = result.message if result.result == "invalid" else related_result.message
+            result = msgspec.structs.replace(
+                result, result="invalid", message=message, violation=related_result
             )
             break
         levels[name], doubts[name] = related_result.result, related_result.message
     doubts = {name: why for name, why in doubts.items() if levels[name] == "unknown"}
-    return msgspec.structs.replace(survey, levels=levels, doubts=doubts)
+    return msgspec.structs.replace(result, levels=levels, doubts=doubts)
 
 
-def _check(operations: Sequence[Operation], name: str, deadline: float) -> ConsistencyResult:
+def _check_related_level(operations: Sequence[Operation], name: str, deadline: float) -> ConsistencyResult:
     try:
         return check_consistency(operations, name, time_limit_s=deadline - time.monotonic())
     except HistoryError as error:  # sessions that overlap, which the other levels can judge

@@ -7,11 +7,11 @@ left out, which can only remove dependencies. Its own reads say nothing.
 from collections.abc import Mapping
 
 from faultlab.checker.isolation.lists import observed_writers, resolve_list
-from faultlab.checker.isolation.registers import INITIAL, Read, resolve_register, sources
+from faultlab.checker.isolation.registers import INITIAL, Read, find_possible_sources, resolve_register
 from faultlab.checker.isolation.transactions import Key, Transactions
 from faultlab.checker.isolation.versions import Resolved
-from faultlab.checker.models.base import refuse
-from faultlab.checker.values import in_json, thaw
+from faultlab.checker.models.base import build_operation_error
+from faultlab.checker.values import format_json, thaw
 
 
 class Resolver:
@@ -36,7 +36,7 @@ class Resolver:
             self._registers.append(key)
             if not key.function:  # nobody wrote it, so a list that was read is made up as well
                 key.scalars += [(key.longest_reader, element) for element in key.longest[:1]]
-            for read, writers in sources(key):
+            for read, writers in find_possible_sources(key):
                 if len(writers) == 1:
                     self._source_of[read] = writers[0]
                 elif writers:
@@ -46,14 +46,14 @@ class Resolver:
         for element, (number, *_) in key.repeated.items():
             first = self._transactions.operation(key.writer[element])
             why = (
-                f"appends {in_json(thaw(element)):.80} to {key.name}, as event {first.index} already did, so "
+                f"appends {format_json(thaw(element)):.80} to {key.name}, as event {first.index} already did, so "
                 "no read could tell whose element it saw; append unique elements, as Elle requires too"
             )
-            raise refuse(self._transactions.operation(number), why)
+            raise build_operation_error(self._transactions.operation(number), why)
         for number, value in key.scalars:
             if value is not None:
-                why = f"a read of the list {key.name} returns a JSON list, not {in_json(thaw(value)):.80}"
-                raise refuse(self._transactions.operation(number), why)
+                why = f"a read of the list {key.name} returns a JSON list, not {format_json(thaw(value)):.80}"
+                raise build_operation_error(self._transactions.operation(number), why)
 
     def resolve(self, chosen: Mapping[Read, int]) -> Resolved:
         """Returns the history with its reads matched.

@@ -16,12 +16,12 @@ from itertools import chain, count, pairwise
 from typing import Final, NamedTuple
 
 from faultlab.checker.consistency.result import Undecided
-from faultlab.checker.isolation.cycles import Link, links
-from faultlab.checker.isolation.graph import Graph, Label
+from faultlab.checker.isolation.cycles import Link, to_transaction_cycle
+from faultlab.checker.isolation.graph import IsolationGraph, Label
 from faultlab.checker.isolation.transactions import Key
 from faultlab.checker.isolation.versions import Run
 
-MOST_CASES: Final = 8
+MAX_CASES: Final = 8
 """A refutation shows no more cycles than this."""
 OUT_OF_TIME: Final = (
     "out of time in the search for an order of the writes that no read orders; raise --time-limit, or use "
@@ -48,12 +48,12 @@ class _Choice:
     edges: list[tuple[int, int]] = field(default_factory=list)
 
 
-def refute(graph: Graph, deadline: float) -> list[list[Link]]:
+def refute(graph: IsolationGraph, deadline: float) -> list[list[Link]]:
     """Returns cycles that show that there is no order, or none if there is one. Raises Undecided.
 
     The graph must have no cycle, and is not fit for further use.
     """
-    cycles = _Search(graph, deadline).run()
+    cycles = _VersionOrderSearch(graph, deadline).run()
     if not cycles:
         return []
     labels = graph.labels(node for node, _ in chain.from_iterable(cycles))
@@ -64,17 +64,17 @@ def refute(graph: Graph, deadline: float) -> list[list[Link]]:
             (node, label or labels[node][graph.successors[node].index(after)])
             for (node, label), (after, _) in pairwise([*cycle, cycle[0]])
         ]
-        refutation.append(links(graph, labelled))
+        refutation.append(to_transaction_cycle(graph, labelled))
     return refutation
 
 
-class _Search:
-    def __init__(self, graph: Graph, deadline: float) -> None:
+class _VersionOrderSearch:
+    def __init__(self, graph: IsolationGraph, deadline: float) -> None:
         self.graph, self.deadline = graph, deadline
-        self.order = _likely_order(graph)
-        self.places = [0] * graph.size
+        self.order = _guess_order(graph)
+        self.positions = [0] * graph.size
         for position, node in enumerate(self.order):
-            self.places[node] = position
+            self.positions[node] = position
         self.numbers = count()
         self.decisions: dict[int, list[_Choice]] = {}
         """Each decision that is still in force, followed by the choices that it has forced."""
@@ -83,25 +83,26 @@ class _Search:
 
     def run(self) -> tuple[_Cycle, ...]:
         """Returns the cycles that refute every order of the versions, or none if an order is found."""
-        keys, positions = self.graph.open_keys(), self.places
+        keys, positions = self.graph.open_keys(), self.positions
         while True:
             overlaps: list[tuple[Key, Run, Run]] = []
             for versions in keys:
                 for first, second in pairwise(sorted(versions.loose, key=lambda run: positions[run.first])):
-                    if not self._holds(first, second):
+                    if not self._is_ordered(first, second):
                         overlaps.append((versions.key, first, second))
             if not overlaps:
                 return ()
             for key, *runs in sorted(overlaps, key=lambda overlap: positions[overlap[2].first]):
                 first, second = sorted(runs, key=lambda run: positions[run.first])
-                if not self._holds(first, second) and (cycles := self._decide(key, first, second)):
+                if not self._is_ordered(first, second) and (cycles := self._decide(key, first, second)):
                     return cycles
 
-    def _holds(self, first: Run, second: Run) -> bool:
+    def _is_ordered(self, first: Run, second: Run) -> bool:
         """Returns whether the current order already has `first` entirely before `second`."""
-        positions = self.places
+        positions = self.positions
         return all(
-            positions[before] < positions[after] for _, before, after in self.graph.placing(first, second)
+            positions[before] < positions[after]
+            for _, before, after in self.graph.iter_ordering_edges(first, second)
         )
 
     def _decide(self, key: Key, first: Run, second: Run) -> tuple[_Cycle, ...]:
@@ -129,15 +130,15 @@ class _Search:
     def _apply(self, choice: _Choice) -> _Conflict | None:
         if time.monotonic() > self.deadline:
             raise Undecided(OUT_OF_TIME)
-        for kind, before, after in self.graph.placing(choice.first, choice.second):
+        for kind, before, after in self.graph.iter_ordering_edges(choice.first, choice.second):
             if (before, after) not in self.added:
                 if after in self.graph.successors[before]:
                     continue
                 self.graph.successors[before].append(after)
             self.added.setdefault((before, after), []).append((Label(kind, "assumed", choice.key), choice))
             choice.edges.append((before, after))
-            if self.places[before] > self.places[after] and (path := self._reorder(before, after)):
-                return self._conflict(path)
+            if self.positions[before] > self.positions[after] and (path := self._reorder(before, after)):
+                return self._build_conflict(path)
         return None
 
     def _retract(self, choice: _Choice) -> None:
@@ -151,7 +152,7 @@ class _Search:
 
     def _reorder(self, before: int, after: int) -> list[int]:
         """Moves `after` and what follows from it behind `before`, or returns a path between the two."""
-        positions, successors = self.places, self.graph.successors
+        positions, successors = self.positions, self.graph.successors
         low, high = positions[after], positions[before]
         parents = {after: after}
         # Edges that rest on no decision come first: the fewer a conflict names, the further it jumps back.
@@ -182,20 +183,20 @@ class _Search:
             positions[node] = position
         return []
 
-    def _conflict(self, path: list[int]) -> _Conflict:
+    def _build_conflict(self, path: list[int]) -> _Conflict:
         edges = pairwise([*path, path[0]])
         added = [self.added[edge][0] if edge in self.added else None for edge in edges]
         causes = [origin[1].cause for origin in added if origin]
         cycles = [[(node, origin[0] if origin else None) for node, origin in zip(path, added, strict=True)]]
         for cycle in chain.from_iterable(cause.cycles for cause in causes):
-            if len(cycles) < MOST_CASES and cycle not in cycles:
+            if len(cycles) < MAX_CASES and cycle not in cycles:
                 cycles.append(cycle)
         return _Conflict(frozenset[int]().union(*[cause.decisions for cause in causes]), tuple(cycles))
 
 
-def _likely_order(graph: Graph) -> list[int]:
+def _guess_order(graph: IsolationGraph) -> list[int]:
     """Returns a topological order that is close to the order in time, so that few versions overlap."""
-    ranks = list(_ranks(graph))
+    ranks = list(_estimate_times(graph))
     degrees = Counter(chain.from_iterable(graph.successors))
     ready = sorted((rank, node) for node, rank in enumerate(ranks) if node not in degrees)
     order: list[int] = []
@@ -208,7 +209,7 @@ def _likely_order(graph: Graph) -> list[int]:
     return order
 
 
-def _ranks(graph: Graph) -> Iterator[float]:
+def _estimate_times(graph: IsolationGraph) -> Iterator[float]:
     """Yields when each node probably happened. Without times, sessions are taken to run at an even pace."""
     transactions = graph.transactions
     times: list[float] = list(transactions.ends)

@@ -8,8 +8,8 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
-from faultlab.checker.consistency.steps import Step, is_transaction, session_of, steps
-from faultlab.checker.models.base import refuse
+from faultlab.checker.consistency.steps import Step, is_transaction, list_steps, session_of
+from faultlab.checker.models.base import build_operation_error
 from faultlab.checker.values import freeze
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
@@ -97,11 +97,11 @@ class Transactions:
         """The keys, in the order of their first use."""
         return list(self._keys.values())
 
-    def add(self, outcome: str, own_steps: Iterable[tuple[str, Any, Any]]) -> None:
+    def add(self, outcome: str, transaction_steps: Iterable[tuple[str, Any, Any]]) -> None:
         """Adds a transaction whose values and elements are frozen. The caller fills the other columns."""
         number, keys = len(self.outcomes), self._keys
         self.outcomes.append(outcome)
-        for f, name, value in own_steps:
+        for f, name, value in transaction_steps:
             key = keys[name]
             if f == "r":
                 if outcome != "ok":
@@ -116,10 +116,10 @@ class Transactions:
                     key.readers.append(number)
                     key.lengths.append(len(value))
                 else:
-                    _record(key, number, value, 0)
+                    _record_read(key, number, value, 0)
                 continue
             if f != key.function:
-                self._declare(key, number, f)
+                self._set_write_function(key, number, f)
             if outcome == "fail":
                 key.failed[value] = number
                 continue
@@ -136,14 +136,14 @@ class Transactions:
             else:
                 key.writer[value] = number
 
-    def _declare(self, key: Key, number: int, f: str) -> None:
+    def _set_write_function(self, key: Key, number: int, f: str) -> None:
         """Notes whether the key is a register or a list.
 
         Raises HistoryError if it was already used as the other.
         """
         if key.function:
             why = f"{key.name} is both written and appended to; use each key as a register or as a list"
-            raise refuse(self.operation(number), why)
+            raise build_operation_error(self.operation(number), why)
         key.function = f
 
     def _read_again(self, key: Key, number: int, value: Any) -> None:
@@ -156,7 +156,7 @@ class Transactions:
                 return
             own_count = len(own)
             if own and value[-own_count:] != own:
-                self._contradiction(key, number, value, own)
+                self._record_contradiction(key, number, value, own)
                 appended = set(own)
                 own_count = next(
                     (n for n, element in enumerate(reversed(value)) if element not in appended), len(value)
@@ -164,20 +164,20 @@ class Transactions:
             elif seen is _UNREAD:
                 key.seen = value[:-own_count]
             elif type(seen := seen or []) is list and value != seen + own:
-                self._contradiction(key, number, value, seen + own)
-            _record(key, number, value, own_count)
+                self._record_contradiction(key, number, value, seen + own)
+            _record_read(key, number, value, own_count)
         elif value != (expected := own[-1] if own else seen):
-            self._contradiction(key, number, value, expected)
+            self._record_contradiction(key, number, value, expected)
             if value not in own:
                 key.scalars.append((number, value))
 
-    def _contradiction(self, key: Key, number: int, value: Any, expected: Any) -> None:
+    def _record_contradiction(self, key: Key, number: int, value: Any, expected: Any) -> None:
         if self.internal is None:
             expected = list(expected) if type(expected) is list else expected
             self.internal = Finding("internal", key, (number,), (value, expected))
 
 
-def _record(key: Key, number: int, value: Any, mine: int) -> None:
+def _record_read(key: Key, number: int, value: Any, own_count: int) -> None:
     """Records a read, whose last `own_count` elements were appended by its own transaction."""
     if type(value) is not list:
         key.scalars.append((number, value))
@@ -189,18 +189,18 @@ def _record(key: Key, number: int, value: Any, mine: int) -> None:
         key.strays.append((number, value))
         return
     key.readers.append(number)
-    key.lengths.append(length - mine)
+    key.lengths.append(length - own_count)
 
 
 def from_operations(operations: Iterable[Operation]) -> Transactions:
     """Indexes operations; a plain read, write or append is a transaction of one step. Raises HistoryError."""
     ordered = sorted(operations, key=lambda op: op.start if op.end is None else op.end)
     transactions = Transactions(ordered.__getitem__)
-    all_steps = [_steps(operation) for operation in ordered]
+    all_steps = [_validate_steps(operation) for operation in ordered]
     registers = {name for f, name, _ in chain.from_iterable(all_steps) if f == "w"}
     for number, (operation, operation_steps) in enumerate(zip(ordered, all_steps, strict=True)):
         frozen = [
-            (f, name, _frozen(value, f == "r" and name not in registers))
+            (f, name, _freeze_value(value, f == "r" and name not in registers))
             for f, name, value in operation_steps
         ]
         transactions.add(operation.outcome, frozen)
@@ -214,9 +214,9 @@ def from_operations(operations: Iterable[Operation]) -> Transactions:
     return transactions
 
 
-def _steps(operation: Operation) -> Sequence[Step]:
+def _validate_steps(operation: Operation) -> Sequence[Step]:
     """Returns an operation's steps. Raises HistoryError if isolation levels cannot be checked on them."""
-    operation_steps = steps(operation)
+    operation_steps = list_steps(operation)
     if (
         operation.outcome == "ok"
         and operation.result is None
@@ -227,11 +227,11 @@ def _steps(operation: Operation) -> Sequence[Step]:
         raise HistoryError(f"{operation.describe()}: {why}", operation.completion)
     if operation.f == "cas" or any(f not in ("r", "w", "append") for f, _, _ in operation_steps):
         why = f"isolation levels are about reads, writes and appends, not {operation.f}"
-        raise refuse(operation, f"{why}; check sequential or linearizable")
+        raise build_operation_error(operation, f"{why}; check sequential or linearizable")
     return operation_steps
 
 
-def _frozen(value: Any, may_be_list: bool) -> Any:
+def _freeze_value(value: Any, may_be_list: bool) -> Any:
     if may_be_list and type(value) is list:
         return value if _PLAIN.issuperset(map(type, value)) else [freeze(element) for element in value]
     return freeze(value)

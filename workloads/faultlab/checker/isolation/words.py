@@ -6,12 +6,12 @@ import msgspec
 
 from faultlab.checker.consistency import drawing
 from faultlab.checker.consistency.result import Dependency
-from faultlab.checker.consistency.steps import short
+from faultlab.checker.consistency.steps import abbreviate_value
 from faultlab.checker.isolation.result import Anomaly, Edge
 
-_MOST_EDGES: Final = 12
+_MAX_EDGES_IN_SENTENCE: Final = 12
 """A longer cycle is not spelled out in one sentence."""
-_MOST_DRAWN: Final = 20
+_MAX_DRAWN_EDGES: Final = 20
 _KINDS: Final = {
     "ww": "write dependency (ww)",
     "wr": "read dependency (wr)",
@@ -44,14 +44,14 @@ _FINDINGS: Final = {
 }
 
 
-def reason(edge: Edge) -> str:
+def explain_edge(edge: Edge) -> str:
     """Says why one transaction must precede the other: `#3 finished before #5 began`."""
     return _EDGES[edge.kind, edge.reason].format(
         before=f"#{edge.before}",
         after=f"#{edge.after}",
         key=edge.key,
-        first=short(edge.before_value),
-        second=short(edge.after_value),
+        first=abbreviate_value(edge.before_value),
+        second=abbreviate_value(edge.after_value),
     )
 
 
@@ -59,12 +59,12 @@ def explain(anomaly: Anomaly) -> str:
     """Returns the proof in one sentence, without the anomaly's title and without a full stop."""
     if not anomaly.cycle:
         reader, other = (f"#{anomaly.transactions[position].index}" for position in (0, -1))
-        values = map(short, anomaly.values)
+        values = map(abbreviate_value, anomaly.values)
         text = _FINDINGS[anomaly.plain].format(*values, reader=reader, other=other, key=anomaly.key)
-    elif len(anomaly.cycle) > _MOST_EDGES:
+    elif len(anomaly.cycle) > _MAX_EDGES_IN_SENTENCE:
         text = f"{len(anomaly.cycle):,} transactions each have to come before the next, in a circle"
     else:
-        text = _in_words(anomaly.cycle)
+        text = _describe_cycle(anomaly.cycle)
     if anomaly.other_cases:
         text += "; every other order of the writes leads to a cycle too"
     if anomaly.ambiguous:
@@ -72,32 +72,34 @@ def explain(anomaly: Anomaly) -> str:
     return text
 
 
-def _in_words(cycle: tuple[Edge, ...]) -> str:
-    *reasons, last = map(reason, cycle)
+def _describe_cycle(cycle: tuple[Edge, ...]) -> str:
+    *reasons, last = map(explain_edge, cycle)
     return f"{', and '.join(reasons)}, but {last}"
 
 
 def as_dependencies(anomaly: Anomaly) -> tuple[Dependency, ...]:
     """Returns the cycle in the form that the other consistency models use, each edge with its sentence."""
-    return tuple(Dependency(edge.before, edge.after, edge.kind, _caption(edge)) for edge in anomaly.cycle)
+    return tuple(
+        Dependency(edge.before, edge.after, edge.kind, _caption_edge(edge)) for edge in anomaly.cycle
+    )
 
 
-def _caption(edge: Edge) -> str:
+def _caption_edge(edge: Edge) -> str:
     """Returns an edge's kind and its explanation.
 
     The kind is first, because anomalies are named after the kinds.
     """
     other_case = " (the opposite also leads to a cycle)" if edge.reason == "assumed" else ""
-    return f"{_KINDS[edge.kind]}: {reason(edge)}{other_case}"
+    return f"{_KINDS[edge.kind]}: {explain_edge(edge)}{other_case}"
 
 
 def draw(anomaly: Anomaly) -> list[str]:
     """Returns the lines of the proof. The history's text is in them unescaped."""
     cycle, transactions = as_dependencies(anomaly), anomaly.transactions
-    if len(cycle) > _MOST_DRAWN:
-        skipped = cycle[_MOST_DRAWN - 2 : -1]
+    if len(cycle) > _MAX_DRAWN_EDGES:
+        skipped = cycle[_MAX_DRAWN_EDGES - 2 : -1]
         why = f"... and so on, through {len(skipped) - 1:,} more transactions (all of them with --json)"
-        cycle = (*cycle[: _MOST_DRAWN - 2], msgspec.structs.replace(skipped[0], why=why), cycle[-1])
+        cycle = (*cycle[: _MAX_DRAWN_EDGES - 2], msgspec.structs.replace(skipped[0], why=why), cycle[-1])
         hidden = {dependency.before for dependency in skipped[1:]}
         transactions = tuple(transaction for transaction in transactions if transaction.index not in hidden)
     lines = drawing.draw(transactions, cycle, ())
@@ -105,5 +107,5 @@ def draw(anomaly: Anomaly) -> list[str]:
         lines.append(f"  {explain(anomaly)}")
     if anomaly.other_cases:
         lines += ["", "With the writes in another order:"]
-        lines += [f"  {_in_words(case)}" for case in anomaly.other_cases]
+        lines += [f"  {_describe_cycle(case)}" for case in anomaly.other_cases]
     return lines

@@ -13,16 +13,16 @@ from bisect import bisect_left
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Any, cast
 
-from faultlab.checker.models.base import LISTS_NEED_SEQUENTIAL, Search, refuse
+from faultlab.checker.models.base import LISTS_NEED_SEQUENTIAL, Search, build_operation_error
 from faultlab.checker.models.lookahead import Prefixes, StringLookahead
-from faultlab.checker.order import links
+from faultlab.checker.order import find_process_links
 from faultlab.checker.search.states import Call, StateSearch
-from faultlab.checker.values import in_json
+from faultlab.checker.values import format_json
 from faultlab.history.operations import Operation
 
 _GETS = ("get", "read")
 _PUTS = ("put", "write")
-_MOST_STARTS = 200
+_MAX_START_STATES = 200
 
 
 class AppendModel:
@@ -38,16 +38,20 @@ class AppendModel:
         if operation.f in _GETS:
             if operation.outcome == "ok" and not isinstance(operation.result, str | None):
                 why = f"the answer of {operation.f} is a string or null, not {operation.result!r}"
-                raise refuse(operation, f"{why}; {LISTS_NEED_SEQUENTIAL}")
+                raise build_operation_error(operation, f"{why}; {LISTS_NEED_SEQUENTIAL}")
         elif operation.f in (*_PUTS, "append"):
             if not isinstance(operation.value, str):
                 why = f"the value of {operation.f} is a string, not {operation.value!r}"
-                raise refuse(operation, f"{why}; {LISTS_NEED_SEQUENTIAL}" if operation.f == "append" else why)
+                raise build_operation_error(
+                    operation, f"{why}; {LISTS_NEED_SEQUENTIAL}" if operation.f == "append" else why
+                )
         else:
-            raise refuse(operation, f"the model append knows get, put, append, not {operation.f}")
+            raise build_operation_error(
+                operation, f"the model append knows get, put, append, not {operation.f}"
+            )
         return (operation.key,)
 
-    def reads_only(self, operation: Operation) -> bool:
+    def is_read_only(self, operation: Operation) -> bool:
         """Returns whether the operation is a get."""
         return operation.f in _GETS
 
@@ -55,7 +59,7 @@ class AppendModel:
         """Searches from the empty string."""
         return self._search_from(operations, "")
 
-    def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
+    def searches_from_any_state(self, operations: Sequence[Operation]) -> list[Search] | None:
         """Returns a search from each string that appends can extend to some get's result, and one from no
         such string.
 
@@ -73,7 +77,7 @@ class AppendModel:
                 if text in starts:
                     continue
                 starts.add(text)
-                if len(starts) > _MOST_STARTS:
+                if len(starts) > _MAX_START_STATES:
                     return None
                 pending.extend(text[: -len(piece)] for piece in pieces if text.endswith(piece))
         nowhere = "\0" + max((operation.result or "" for operation in operations), key=len, default="")
@@ -86,18 +90,18 @@ class AppendModel:
             prefix = cast(tuple[int, int], state)
             f, text = cast(tuple[str, str], kind)
             if f == "get":
-                return prefix if prefix == prefixes.place(text) else None
-            return prefixes.place(text) if f == "put" else prefixes.append(prefix, text)
+                return prefix if prefix == prefixes.locate(text) else None
+            return prefixes.locate(text) if f == "put" else prefixes.append(prefix, text)
 
-        calls = [Call(_kind(op), op.f in _GETS, op.start, op.end) for op in operations]
-        search = StateSearch(calls, prefixes.place(start), step, links(operations))
-        kinds = [_kind(operations[number]) for number in search.numbers]
+        calls = [Call(_to_call_kind(op), op.f in _GETS, op.start, op.end) for op in operations]
+        search = StateSearch(calls, prefixes.locate(start), step, find_process_links(operations))
+        kinds = [_to_call_kind(operations[number]) for number in search.numbers]
         lost = [
             (bisect_left(search.ends, operation.start), operation.value)
             for operation in operations
             if operation.end is None and operation.f in _PUTS
         ]
-        search.doomed = StringLookahead(search.timeline, kinds, lost, prefixes).doomed
+        search.doomed = StringLookahead(search.timeline, kinds, lost, prefixes).is_doomed
         return search
 
     def initial(self) -> Hashable:
@@ -106,17 +110,17 @@ class AppendModel:
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
         """Applies the operation to a state, which is the string itself; None if a get does not match."""
-        f, text = _kind(operation)
+        f, text = _to_call_kind(operation)
         if f == "get":
             return state if state == text else None
         return text if f == "put" else state + text
 
-    def show(self, state: Any) -> str:
+    def format_state(self, state: Any) -> str:
         """Formats the string as JSON, leaving out the middle of a long one."""
         text = str(state)
         if len(text) <= 60:
-            return in_json(text)
-        return f"{in_json(text[:25])}...{in_json(text[-25:])} ({len(text)} characters)"
+            return format_json(text)
+        return f"{format_json(text[:25])}...{format_json(text[-25:])} ({len(text)} characters)"
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns the appends that a kept get's result contains, and the puts that such a result begins with.
@@ -139,7 +143,7 @@ class AppendModel:
                 needed.add(index)
         return needed - kept
 
-    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+    def find_phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds a get whose result cannot be built from the puts and appends that had begun when it ended."""
         updates = _Updates([operation for operation in operations if operation.f not in _GETS])
         gets = [operation for operation in operations if operation.f in _GETS and operation.end is not None]
@@ -147,8 +151,8 @@ class AppendModel:
         for get in sorted(gets, key=lambda get: (get.result or "", get.index)):
             text: str = get.result or ""
             # The common prefix of two results was checked already.
-            earliest_times = earliest_times[: _in_common(before, text) + 1]
-            updates.extend_moments(earliest_times, text)
+            earliest_times = earliest_times[: _common_prefix_length(before, text) + 1]
+            updates.extend_earliest_times(earliest_times, text)
             before = text
             if get.end is not None and earliest_times[-1] > get.end:
                 return get
@@ -159,30 +163,30 @@ class _Updates:
     """The texts that were put or appended, each with the start of its first operation."""
 
     def __init__(self, updates: Sequence[Operation]) -> None:
-        self._appends = _earliest(operation for operation in updates if operation.f == "append")
-        self._puts = _earliest(operation for operation in updates if operation.f != "append")
+        self._appends = _earliest_start_by_text(operation for operation in updates if operation.f == "append")
+        self._puts = _earliest_start_by_text(operation for operation in updates if operation.f != "append")
         self._append_lengths = sorted({len(text) for text in self._appends if text})
         self._put_lengths = {len(text) for text in self._puts}
 
-    def extend_moments(self, moments: list[float], text: str) -> None:
+    def extend_earliest_times(self, earliest_times: list[float], text: str) -> None:
         """Extends `earliest_times` to cover the whole text.
 
         `earliest_times[n]` is the earliest time at which the key can have held `text[:n]`, or infinity for
         never.
         """
-        for end in range(len(moments), len(text) + 1):
+        for end in range(len(earliest_times), len(text) + 1):
             earliest = math.inf
             for length in self._append_lengths:
                 start = end - length
-                if start >= 0 and moments[start] < math.inf:
+                if start >= 0 and earliest_times[start] < math.inf:
                     appended = self._appends.get(text[start:end], math.inf)
-                    earliest = min(earliest, max(moments[start], appended))
+                    earliest = min(earliest, max(earliest_times[start], appended))
             if end in self._put_lengths:
                 earliest = min(earliest, self._puts.get(text[:end], math.inf))
-            moments.append(earliest)
+            earliest_times.append(earliest)
 
 
-def _in_common(one: str, other: str) -> int:
+def _common_prefix_length(one: str, other: str) -> int:
     low, high = 0, min(len(one), len(other))
     while low < high:
         middle = (low + high + 1) // 2
@@ -193,7 +197,7 @@ def _in_common(one: str, other: str) -> int:
     return low
 
 
-def _earliest(operations: Iterable[Operation]) -> dict[str, float]:
+def _earliest_start_by_text(operations: Iterable[Operation]) -> dict[str, float]:
     """Returns the start of the first operation with each text."""
     starts: dict[str, float] = {}
     for operation in operations:
@@ -201,7 +205,7 @@ def _earliest(operations: Iterable[Operation]) -> dict[str, float]:
     return starts
 
 
-def _kind(operation: Operation) -> tuple[str, str]:
+def _to_call_kind(operation: Operation) -> tuple[str, str]:
     if operation.f in _GETS:
         return "get", operation.result or ""
     return ("append" if operation.f == "append" else "put"), operation.value

@@ -8,9 +8,9 @@ only reads, since nobody saw its result.
 from collections.abc import Hashable, Sequence
 from typing import Any, Protocol
 
-from faultlab.checker.order import links
+from faultlab.checker.order import find_process_links
 from faultlab.checker.search.registers import NOTHING, RegisterSearch, Step
-from faultlab.checker.values import Values, freeze, in_json, same, thaw
+from faultlab.checker.values import ValueNumbering, are_equal, format_json, freeze, thaw
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
 
@@ -50,13 +50,13 @@ class Model(Protocol):
         Raises HistoryError if the model does not know the operation, or its value has the wrong shape.
         """
 
-    def reads_only(self, operation: Operation) -> bool:
+    def is_read_only(self, operation: Operation) -> bool:
         """Returns whether the operation leaves every state unchanged."""
 
     def search(self, operations: Sequence[Operation]) -> Search:
         """Returns a search for an order from the initial state."""
 
-    def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
+    def searches_from_any_state(self, operations: Sequence[Operation]) -> list[Search] | None:
         """Returns searches of which one finds an order exactly if there is an order from some arbitrary
         state.
 
@@ -72,7 +72,7 @@ class Model(Protocol):
         This is the sequential specification.
         """
 
-    def show(self, state: Any) -> str:
+    def format_state(self, state: Any) -> str:
         """Formats a state for display."""
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
@@ -82,14 +82,14 @@ class Model(Protocol):
         Sound means that a history that has an order still has one when the rest is dropped.
         """
 
-    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+    def find_phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds an operation that observed a value which no operation started by then could have written.
 
         Returns None if none is found. It checks each operation alone, where a search might try all orders.
         """
 
 
-def begun_before(operation: Operation, others: Sequence[Operation]) -> bool:
+def has_possible_predecessor(operation: Operation, others: Sequence[Operation]) -> bool:
     """Returns whether one of `others` began early enough to have taken effect before the operation."""
     return any(
         other is not operation
@@ -99,15 +99,15 @@ def begun_before(operation: Operation, others: Sequence[Operation]) -> bool:
     )
 
 
-def refuse(operation: Operation, why: str) -> HistoryError:
+def build_operation_error(operation: Operation, reason: str) -> HistoryError:
     """Returns the error for an operation that a model cannot accept."""
-    return HistoryError(f"{operation.describe()}: {why}", operation.index)
+    return HistoryError(f"{operation.describe()}: {reason}", operation.index)
 
 
 def lock_keys(model: str, operation: Operation) -> Sequence[str | None]:
     """Implements `Model.keys` for a lock: returns its key, which is null if there is only one lock."""
     if operation.f not in ("acquire", "release"):
-        raise refuse(operation, f"the model {model} knows acquire, release, not {operation.f}")
+        raise build_operation_error(operation, f"the model {model} knows acquire, release, not {operation.f}")
     return (operation.key,)
 
 
@@ -126,16 +126,20 @@ class RegisterModel:
         if operation.f == "read":
             return (operation.key,)
         if operation.f not in self._known:
-            raise refuse(
+            raise build_operation_error(
                 operation, f"the model {self.name} knows {', '.join(self._known)}, not {operation.f}"
             )
         if operation.f == "cas" and not (isinstance(operation.value, list) and len(operation.value) == 2):
-            raise refuse(operation, f"the value of cas is [expected, new], not {operation.value!r}")
-        if operation.result is not None and not same(operation.result, operation.value):
-            raise refuse(operation, f"asked for {operation.value!r}, but its ok says {operation.result!r}")
+            raise build_operation_error(
+                operation, f"the value of cas is [expected, new], not {operation.value!r}"
+            )
+        if operation.result is not None and not are_equal(operation.result, operation.value):
+            raise build_operation_error(
+                operation, f"asked for {operation.value!r}, but its ok says {operation.result!r}"
+            )
         return (operation.key,)
 
-    def reads_only(self, operation: Operation) -> bool:
+    def is_read_only(self, operation: Operation) -> bool:
         """Returns whether the operation is a read."""
         return operation.f == "read"
 
@@ -152,7 +156,7 @@ class RegisterModel:
             return None, (None,)
         return (operation.value[0],), (operation.value[1],)
 
-    def _steps(self, operations: Sequence[Operation], values: Values) -> list[Step]:
+    def _to_steps(self, operations: Sequence[Operation], values: ValueNumbering) -> list[Step]:
         steps: list[Step] = []
         for operation in operations:
             need, make = self._effect(operation)
@@ -168,14 +172,18 @@ class RegisterModel:
 
     def search(self, operations: Sequence[Operation]) -> Search:
         """Searches from null."""
-        values = Values()
-        steps = self._steps(operations, values)
-        return RegisterSearch(steps, values.number(None), len(values), links(operations))
+        values = ValueNumbering()
+        steps = self._to_steps(operations, values)
+        return RegisterSearch(steps, values.number(None), len(values), find_process_links(operations))
 
-    def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
+    def searches_from_any_state(self, operations: Sequence[Operation]) -> list[Search] | None:
         """Returns a single search, which chooses the first state when an operation needs one."""
-        values = Values()
-        return [RegisterSearch(self._steps(operations, values), None, len(values), links(operations))]
+        values = ValueNumbering()
+        return [
+            RegisterSearch(
+                self._to_steps(operations, values), None, len(values), find_process_links(operations)
+            )
+        ]
 
     def initial(self) -> Hashable:
         """Returns None: a register starts as null."""
@@ -189,9 +197,9 @@ class RegisterModel:
             return None
         return state if make is None else (freeze(make[0]),)
 
-    def show(self, state: Any) -> str:
+    def format_state(self, state: Any) -> str:
         """Formats the value as JSON."""
-        return "null" if state is None else in_json(thaw(state[0]))
+        return "null" if state is None else format_json(thaw(state[0]))
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns all writers of values that a kept operation needs, transitively.
@@ -217,7 +225,7 @@ class RegisterModel:
                 pending.extend(fresh)
         return added
 
-    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+    def find_phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds a read or cas that observed a value which was written only later, or never."""
         writers: dict[Hashable, list[Operation]] = {}
         for operation in operations:
@@ -228,7 +236,7 @@ class RegisterModel:
             need, _ = self._effect(operation)
             if operation.end is None or need is None or need[0] is None:
                 continue
-            if not begun_before(operation, writers.get(freeze(need[0]), ())):
+            if not has_possible_predecessor(operation, writers.get(freeze(need[0]), ())):
                 return operation
         return None
 
@@ -246,6 +254,6 @@ class MutexModel(RegisterModel):
     def _effect(self, operation: Operation) -> tuple[tuple[Any] | None, tuple[Any] | None]:
         return ((None,), ("held",)) if operation.f == "acquire" else (("held",), (None,))
 
-    def show(self, state: Any) -> str:
+    def format_state(self, state: Any) -> str:
         """Returns `free` or `held`."""
         return "held" if state is not None and state[0] == "held" else "free"

@@ -11,23 +11,23 @@ A token of null is compared with nothing, so holds of [HOLD, null] make this `mu
 from collections.abc import Hashable, Sequence
 from typing import Any, Final, NamedTuple
 
-from faultlab.checker.models.base import Search, lock_keys, refuse
-from faultlab.checker.order import links
+from faultlab.checker.models.base import Search, build_operation_error, lock_keys
+from faultlab.checker.order import find_process_links
 from faultlab.checker.search.states import Call, StateSearch
-from faultlab.checker.values import freeze, in_json, thaw
+from faultlab.checker.values import format_json, freeze, thaw
 from faultlab.history.operations import Operation
 
 _SOMEBODY: Final = "somebody"
 """The holder after an acquire whose reply was lost."""
 
 
-class _State(NamedTuple):
+class _LockState(NamedTuple):
     holder: Hashable | None = None
     token: int | None = None
     """The highest token issued so far."""
 
 
-class _Kind(NamedTuple):
+class _LockCall(NamedTuple):
     """A lock operation without its times."""
 
     acquires: bool
@@ -47,36 +47,38 @@ class FencedMutexModel:
         hold = operation.result if operation.f == "acquire" else operation.value
         token = hold[-1] if isinstance(hold, list) and len(hold) == 2 else hold
         if not (token is None or isinstance(token, int)):
-            raise refuse(operation, f"a hold is TOKEN or [HOLD, TOKEN] with a whole number, not {hold!r}")
+            raise build_operation_error(
+                operation, f"a hold is TOKEN or [HOLD, TOKEN] with a whole number, not {hold!r}"
+            )
         return keys
 
-    def reads_only(self, operation: Operation) -> bool:
+    def is_read_only(self, operation: Operation) -> bool:
         """Returns False: no lock operation is read-only."""
         del operation
         return False
 
     def search(self, operations: Sequence[Operation]) -> Search:
         """Searches from the free lock."""
-        calls = [Call(_kind(op), False, op.start, op.end) for op in operations]
-        return StateSearch(calls, _State(), _step, links(operations))
+        calls = [Call(_to_lock_call(op), False, op.start, op.end) for op in operations]
+        return StateSearch(calls, _LockState(), _step, find_process_links(operations))
 
-    def searches_from_any(self, _operations: Sequence[Operation]) -> list[Search] | None:
+    def searches_from_any_state(self, _operations: Sequence[Operation]) -> list[Search] | None:
         """Returns None, since the earlier holder and token are unknown."""
         return None
 
     def initial(self) -> Hashable:
         """Returns the state of a free lock for which no token has been issued."""
-        return _State()
+        return _LockState()
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
         """Applies the operation to a state, which consists of the holder and the greatest token."""
-        return _step(state, _kind(operation))
+        return _step(state, _to_lock_call(operation))
 
-    def show(self, state: Any) -> str:
+    def format_state(self, state: Any) -> str:
         """Describes the lock as free or held, with the last token or the holder."""
         if state.holder is None:
             return "free" if state.token is None else f"free after token {state.token}"
-        return "held" if state.holder == _SOMEBODY else f"held by {in_json(thaw(state.holder))}"
+        return "held" if state.holder == _SOMEBODY else f"held by {format_json(thaw(state.holder))}"
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns all other operations: without its release an acquisition blocks the later ones, and vice
@@ -84,17 +86,17 @@ class FencedMutexModel:
         """
         return set(range(len(operations))) - kept
 
-    def phantom_read(self, _operations: Sequence[Operation]) -> Operation | None:
+    def find_phantom_read(self, _operations: Sequence[Operation]) -> Operation | None:
         """Returns None: no single lock operation proves a violation."""
         return None
 
 
-def _kind(operation: Operation) -> _Kind:
+def _to_lock_call(operation: Operation) -> _LockCall:
     acquires = operation.f == "acquire"
     hold = operation.result if acquires else operation.value
     if hold is None:
-        return _Kind(acquires, None, None)
-    return _Kind(acquires, freeze(hold), hold[-1] if isinstance(hold, list) else hold)
+        return _LockCall(acquires, None, None)
+    return _LockCall(acquires, freeze(hold), hold[-1] if isinstance(hold, list) else hold)
 
 
 def _step(state: Any, kind: Any) -> Hashable | None:
@@ -102,10 +104,10 @@ def _step(state: Any, kind: Any) -> Hashable | None:
         is_token_higher = state.token is None or kind.token is None or kind.token > state.token
         if state.holder is not None or not is_token_higher:
             return None
-        return _State(
+        return _LockState(
             _SOMEBODY if kind.hold is None else kind.hold, state.token if kind.token is None else kind.token
         )
     known = state.holder != _SOMEBODY and kind.hold is not None
     if state.holder is None or (known and kind.hold != state.holder):
         return None
-    return _State(None, state.token)
+    return _LockState(None, state.token)

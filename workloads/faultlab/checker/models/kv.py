@@ -13,27 +13,32 @@ from bisect import bisect_left
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Any
 
-from faultlab.checker.models.base import RegisterModel, Search, begun_before, refuse
+from faultlab.checker.models.base import (
+    RegisterModel,
+    Search,
+    build_operation_error,
+    has_possible_predecessor,
+)
 from faultlab.checker.models.kv_kinds import (
     ANY,
     GETS,
     KNOWN,
     UNSEEN_NUMBER,
     UNSEEN_TEXT,
-    Exposure,
-    Kind,
-    Setting,
+    CellAccess,
+    KvCommand,
+    SetArguments,
+    analyze_access,
     changes_nothing,
-    exposure,
-    kind_of,
     named_keys,
-    number,
+    parse_command,
+    parse_number,
     step,
 )
 from faultlab.checker.models.lookahead import ValueLookahead
-from faultlab.checker.order import links
+from faultlab.checker.order import find_process_links
 from faultlab.checker.search.states import Call, StateSearch
-from faultlab.checker.values import in_json
+from faultlab.checker.values import format_json
 from faultlab.history.operations import Operation
 
 _NEVER = 1 << 60
@@ -51,12 +56,14 @@ class KvModel:
         Raises HistoryError for an unknown command or a malformed value.
         """
         if operation.f not in KNOWN:
-            raise refuse(operation, f"the model kv knows {', '.join(KNOWN)}, not {operation.f}")
+            raise build_operation_error(
+                operation, f"the model kv knows {', '.join(KNOWN)}, not {operation.f}"
+            )
         keys = named_keys(operation)
-        kind_of(operation, dict.fromkeys(keys, 0))
+        parse_command(operation, dict.fromkeys(keys, 0))
         return keys
 
-    def reads_only(self, operation: Operation) -> bool:
+    def is_read_only(self, operation: Operation) -> bool:
         """Returns whether the operation is a get, exists or mget, or a transaction of only those."""
         if operation.f == "multi":
             return all(command[0] in _READS for command in operation.value)
@@ -68,12 +75,16 @@ class KvModel:
         One key with only plain get, set and cas is searched as a register.
         """
         register = _as_register(operations)
-        return _search(operations, None) if register is None else _REGISTER.search(register)
+        return _build_search(operations, None) if register is None else _REGISTER.search(register)
 
-    def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
+    def searches_from_any_state(self, operations: Sequence[Operation]) -> list[Search] | None:
         """Searches once, from unknown values that the first operations determine."""
         register = _as_register(operations)
-        return [_search(operations, ANY)] if register is None else _REGISTER.searches_from_any(register)
+        return (
+            [_build_search(operations, ANY)]
+            if register is None
+            else _REGISTER.searches_from_any_state(register)
+        )
 
     def initial(self) -> Hashable:
         """Returns the empty store."""
@@ -85,7 +96,7 @@ class KvModel:
         """
         cells = dict(state)
         keys = list(dict.fromkeys(named_keys(operation)))
-        kind = kind_of(operation, {key: index for index, key in enumerate(keys)})
+        kind = parse_command(operation, {key: index for index, key in enumerate(keys)})
         after = step(tuple(cells.get(key) for key in keys), kind)
         if after is None:
             return None
@@ -93,9 +104,9 @@ class KvModel:
         present = [(key, value) for key, value in cells.items() if value is not None]
         return tuple(sorted(present, key=lambda pair: str(pair[0])))
 
-    def show(self, state: Any) -> str:
+    def format_state(self, state: Any) -> str:
         """Formats the existing keys and their values as JSON."""
-        return in_json(dict(state)) if state else "that no key exists"
+        return format_json(dict(state)) if state else "that no key exists"
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns the writes whose value a kept operation could see; with several keys, all writes.
@@ -103,29 +114,32 @@ class KvModel:
         A write whose value no remaining operation can see may be left out: the next remaining operation
         overwrites whatever was there, so the rest goes as before.
         """
-        cell_by_key = _places(operations)
+        cell_by_key = _assign_cells(operations)
         if len(cell_by_key) != 1 or any(operation.f == "multi" for operation in operations):
-            return {index for index, op in enumerate(operations) if not self.reads_only(op)} - kept
-        exposures = [exposure(kind_of(operation, cell_by_key)) for operation in operations]
+            return {index for index, op in enumerate(operations) if not self.is_read_only(op)} - kept
+        exposures = [analyze_access(parse_command(operation, cell_by_key)) for operation in operations]
         return _visible_writes(exposures, kept) - kept
 
-    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+    def find_phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds an operation that saw a value which nobody had begun to write, nor could have counted to, by
         then."""
-        cell_by_key = _places(operations)
-        kinds = [kind_of(operation, cell_by_key) for operation in operations]
+        cell_by_key = _assign_cells(operations)
+        kinds = [parse_command(operation, cell_by_key) for operation in operations]
         writers: dict[tuple[int, str | int | None], list[Operation]] = {}
         for operation, kind in zip(operations, kinds, strict=True):
-            for cell, value in _made(kind):
+            for cell, value in _written_values(kind):
                 writers.setdefault((cell, value), []).append(operation)
-                if value is not None and (counted := number(value)) is not None:
+                if value is not None and (counted := parse_number(value)) is not None:
                     writers.setdefault((cell, counted), []).append(operation)
         for operation, kind in zip(operations, kinds, strict=True):
             if operation.end is None:
                 continue
-            for cell, seen in _seen(kind):
+            for cell, seen in _required_values(kind):
                 # The value None stands for the commands that leave an unknown number.
-                if not any(begun_before(operation, writers.get((cell, made), ())) for made in (seen, None)):
+                if not any(
+                    has_possible_predecessor(operation, writers.get((cell, made), ()))
+                    for made in (seen, None)
+                ):
                     return operation
         return None
 
@@ -133,7 +147,7 @@ class KvModel:
 _REGISTER = RegisterModel("kv", cas=True)
 
 
-def _visible_writes(exposures: Sequence[Exposure], kept: set[int]) -> set[int]:
+def _visible_writes(exposures: Sequence[CellAccess], kept: set[int]) -> set[int]:
     """Returns the indexes of the writes that a kept operation could see, and transitively of those that they
     could.
     """
@@ -150,7 +164,11 @@ def _visible_writes(exposures: Sequence[Exposure], kept: set[int]) -> set[int]:
         fresh: list[int] = []
         for value in _visible_values(access, writers):
             fresh += writers.pop(value, [])
-        if access.everything or access.present or any(number(value) is not None for value in access.exact):
+        if (
+            access.everything
+            or access.present
+            or any(parse_number(value) is not None for value in access.exact)
+        ):
             fresh += counting
             counting = []
         pending.extend(index for index in fresh if index not in kept)
@@ -158,13 +176,13 @@ def _visible_writes(exposures: Sequence[Exposure], kept: set[int]) -> set[int]:
     return visible
 
 
-def _visible_values(seen: Exposure, written: Iterable[str | None]) -> Sequence[str | None]:
+def _visible_values(access: CellAccess, written: Iterable[str | None]) -> Sequence[str | None]:
     """Returns the values that a command may depend on, given those that were written."""
-    if seen.everything:
+    if access.everything:
         return list(written)
-    if seen.present:
+    if access.present:
         return [value for value in written if value is not None]
-    return seen.exact
+    return access.exact
 
 
 def _as_register(operations: Sequence[Operation]) -> list[Operation] | None:
@@ -173,26 +191,26 @@ def _as_register(operations: Sequence[Operation]) -> list[Operation] | None:
         return None
     result: list[Operation] = []
     for operation in operations:
-        kind = kind_of(operation, dict.fromkeys(named_keys(operation), 0))
+        kind = parse_command(operation, dict.fromkeys(named_keys(operation), 0))
         if kind.f == "get":
-            result.append(_renamed(operation, "read", None, kind.answer))
+            result.append(_to_register_operation(operation, "read", None, kind.answer))
         elif kind.f == "set" and kind.argument.plain:
-            result.append(_renamed(operation, "write", kind.argument.value, None))
+            result.append(_to_register_operation(operation, "write", kind.argument.value, None))
         elif kind.f == "cas" and kind.answer:
-            result.append(_renamed(operation, "cas", list(kind.argument), None))
+            result.append(_to_register_operation(operation, "cas", list(kind.argument), None))
         else:
             return None
     return result
 
 
-def _renamed(operation: Operation, f: str, value: Any, result: Any) -> Operation:
+def _to_register_operation(operation: Operation, f: str, value: Any, result: Any) -> Operation:
     return Operation(
         operation.index, operation.process, f, operation.key, value, result, operation.outcome,
         operation.start, operation.end,
     )  # fmt: skip
 
 
-def _places(operations: Sequence[Operation]) -> dict[str | None, int]:
+def _assign_cells(operations: Sequence[Operation]) -> dict[str | None, int]:
     """Maps each key that the operations name to the index of its cell in the state."""
     names: set[str | None] = set()
     for operation in operations:
@@ -200,9 +218,9 @@ def _places(operations: Sequence[Operation]) -> dict[str | None, int]:
     return {key: index for index, key in enumerate(sorted(names, key=str))}
 
 
-def _search(operations: Sequence[Operation], start: str | None) -> Search:
-    cell_by_key = _places(operations)
-    kinds = [kind_of(operation, cell_by_key) for operation in operations]
+def _build_search(operations: Sequence[Operation], start: str | None) -> Search:
+    cell_by_key = _assign_cells(operations)
+    kinds = [parse_command(operation, cell_by_key) for operation in operations]
     # The slack is how far increments without a reply may have raised a number; None if it is not bounded.
     hidden = [kind.argument for kind in kinds if kind.f == "incr" and not kind.answered]
     slack = sum(hidden) if all(amount > 0 for amount in hidden) else None
@@ -214,22 +232,22 @@ def _search(operations: Sequence[Operation], start: str | None) -> Search:
         Call(kind, changes_nothing(kind), operation.start, operation.end)
         for kind, operation in zip(kinds, operations, strict=True)
     ]
-    search = StateSearch(calls, (start,) * len(cell_by_key), step, links(operations))
+    search = StateSearch(calls, (start,) * len(cell_by_key), step, find_process_links(operations))
     if len(cell_by_key) == 1 and slack is not None:
-        search.doomed = _lookahead(search, kinds, slack).doomed
+        search.doomed = _build_lookahead(search, kinds, slack).is_doomed
     return search
 
 
-def _observed(kind: Kind) -> Iterable[str | None]:
+def _observed_values(kind: KvCommand) -> Iterable[str | None]:
     """Returns the exact values that the command can distinguish from all others."""
     if kind.f == "mget":
         return kind.answer  # type: ignore[no-any-return]
     if kind.f == "cas":
         return (kind.argument[0],)
-    return () if kind.f == "mset" else exposure(kind).exact
+    return () if kind.f == "mset" else analyze_access(kind).exact
 
 
-def _made(kind: Kind) -> Iterable[tuple[int, str | None]]:
+def _written_values(kind: KvCommand) -> Iterable[tuple[int, str | None]]:
     """Returns (cell, value) for each value that the command may write.
 
     The value None means an unknown number.
@@ -239,9 +257,9 @@ def _made(kind: Kind) -> Iterable[tuple[int, str | None]]:
     if kind.f == "multi":
         written: list[tuple[int, str | None]] = []
         for command in kind.argument:
-            written += [(kind.cells[cell], value) for cell, value in _made(command)]
+            written += [(kind.cells[cell], value) for cell, value in _written_values(command)]
         return written
-    access = exposure(kind)
+    access = analyze_access(kind)
     if access.counts:
         return ((kind.cells[0], None),)
     return (
@@ -249,7 +267,7 @@ def _made(kind: Kind) -> Iterable[tuple[int, str | None]]:
     )
 
 
-def _seen(kind: Kind) -> Iterable[tuple[int, str | int]]:
+def _required_values(kind: KvCommand) -> Iterable[tuple[int, str | int]]:
     """Returns (cell, value) for each value that must have been there; a number if any spelling will do."""
     if kind.f == "incr":
         before = kind.answer - kind.argument
@@ -257,21 +275,23 @@ def _seen(kind: Kind) -> Iterable[tuple[int, str | int]]:
     if kind.f == "multi" or (kind.f == "cas" and not kind.answer):
         return ()  # A transaction may have written what it sees.
     return [
-        (cell, value) for cell, value in zip(kind.cells, _observed(kind), strict=False) if value is not None
+        (cell, value)
+        for cell, value in zip(kind.cells, _observed_values(kind), strict=False)
+        if value is not None
     ]
 
 
-def _without_unseen_values(kinds: Sequence[Kind], slack: int) -> list[Kind]:
+def _without_unseen_values(kinds: Sequence[KvCommand], slack: int) -> list[KvCommand]:
     """Replaces each written value that no command observes by UNSEEN_TEXT or UNSEEN_NUMBER."""
     observed: set[str] = set()
     for kind in kinds:
-        observed.update(value for value in _observed(kind) if value is not None)
-    numbers = sorted({found for value in observed if (found := number(value)) is not None})
+        observed.update(value for value in _observed_values(kind) if value is not None)
+    numbers = sorted({found for value in observed if (found := parse_number(value)) is not None})
 
     def stand_in(value: str) -> str:
         if value in observed:
             return value
-        written = number(value)
+        written = parse_number(value)
         if written is None:
             return UNSEEN_TEXT
         position = bisect_left(numbers, written)
@@ -285,11 +305,11 @@ def _without_unseen_values(kinds: Sequence[Kind], slack: int) -> list[Kind]:
             known[value] = stand_in(value)
         return known[value]
 
-    result: list[Kind] = []
+    result: list[KvCommand] = []
     for kind in kinds:
         argument = kind.argument
         if kind.f == "set":
-            argument = Setting(written(argument.value), argument.nx, argument.xx, argument.get)
+            argument = SetArguments(written(argument.value), argument.nx, argument.xx, argument.get)
         elif kind.f == "cas":
             argument = (argument[0], written(argument[1]))
         elif kind.f == "mset":
@@ -298,8 +318,8 @@ def _without_unseen_values(kinds: Sequence[Kind], slack: int) -> list[Kind]:
     return result
 
 
-def _lookahead(search: StateSearch, kinds: Sequence[Kind], slack: int) -> ValueLookahead:
-    exposures = [exposure(kinds[index]) for index in search.numbers]
+def _build_lookahead(search: StateSearch, kinds: Sequence[KvCommand], slack: int) -> ValueLookahead:
+    exposures = [analyze_access(kinds[index]) for index in search.numbers]
     last_writers: dict[str | None, int] = {}
     for index, access in enumerate(exposures):
         if access.product is not None:
@@ -308,7 +328,7 @@ def _lookahead(search: StateSearch, kinds: Sequence[Kind], slack: int) -> ValueL
     for position, kind in enumerate(kinds):
         if position in certain:
             continue
-        product = kind.argument.value if kind.f == "set" else (exposure(kind).product or (None,))[0]
+        product = kind.argument.value if kind.f == "set" else (analyze_access(kind).product or (None,))[0]
         if kind.f != "incr":
             last_writers[product] = _NEVER
     return ValueLookahead(search.timeline, [access.exact for access in exposures], last_writers, slack)

@@ -21,7 +21,7 @@ history is checked from its middle), UNSEEN_NUMBER and UNSEEN_TEXT (see `kv`).
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any, NamedTuple
 
-from faultlab.checker.models.base import refuse
+from faultlab.checker.models.base import build_operation_error
 from faultlab.history.operations import Operation
 
 GETS = ("get", "read")
@@ -37,7 +37,7 @@ UNSEEN_TEXT = "\0text"
 Cells = tuple[str | None, ...]
 
 
-class Setting(NamedTuple):
+class SetArguments(NamedTuple):
     """The arguments of a set."""
 
     value: str
@@ -51,7 +51,7 @@ class Setting(NamedTuple):
         return not (self.nx or self.xx or self.get)
 
 
-class Kind(NamedTuple):
+class KvCommand(NamedTuple):
     """An operation without its times: its cells, arguments and result."""
 
     f: str
@@ -67,56 +67,66 @@ def named_keys(operation: Operation) -> Sequence[str | None]:
     value = operation.value
     if operation.f == "multi":
         keys: list[str | None] = []
-        for command in _parts(operation):
+        for command in _split_transaction(operation):
             keys += named_keys(command)
         return list(dict.fromkeys(keys))
     if operation.f == "mset":
         if not isinstance(value, dict) or not value:
-            raise refuse(operation, f'the value of mset is {{"key": value}}, not {value!r}')
+            raise build_operation_error(operation, f'the value of mset is {{"key": value}}, not {value!r}')
         return list(value)
     if operation.f == "mget" or (operation.f in COUNTS and value is not None):
         if not isinstance(value, list) or not value or not all(isinstance(key, str) for key in value):
-            raise refuse(operation, f"the value of {operation.f} is a list of keys, not {value!r}")
+            raise build_operation_error(
+                operation, f"the value of {operation.f} is a list of keys, not {value!r}"
+            )
         return value
     return (operation.key,)
 
 
-def kind_of(operation: Operation, places: dict[str | None, int]) -> Kind:
+def parse_command(operation: Operation, cell_by_key: dict[str | None, int]) -> KvCommand:
     """Converts an operation to a `KvCommand`, with its keys replaced by their cells' indexes.
 
     Raises HistoryError if its value or result does not have the shape given in the module's table.
     """
     f = operation.f
-    cells = tuple(places[key] for key in named_keys(operation))
+    cells = tuple(cell_by_key[key] for key in named_keys(operation))
     if f == "multi":
-        return _multi_kind(operation, cells)
+        return _parse_multi(operation, cells)
     if f in GETS:
-        return Kind("get", cells, None, _text_or_none(operation, operation.result), operation.outcome == "ok")
+        return KvCommand(
+            "get", cells, None, _to_text_or_none(operation, operation.result), operation.outcome == "ok"
+        )
     if f in SETS:
-        return _set_kind(operation, cells)
+        return _parse_set(operation, cells)
     if f == "cas":
-        return _cas_kind(operation, cells)
+        return _parse_cas(operation, cells)
     if f == "incr":
-        return _incr_kind(operation, cells)
+        return _parse_incr(operation, cells)
     if f in COUNTS:
-        return _count_kind(operation, cells)
+        return _parse_del_or_exists(operation, cells)
     if f == "mget":
-        return _mget_kind(operation, cells)
-    return Kind(f, cells, tuple(_text(operation, value) for value in operation.value.values()), None, False)
+        return _parse_mget(operation, cells)
+    return KvCommand(
+        f, cells, tuple(_to_text(operation, value) for value in operation.value.values()), None, False
+    )
 
 
-def _parts(operation: Operation) -> list[Operation]:
+def _split_transaction(operation: Operation) -> list[Operation]:
     """Returns the commands of a transaction, each as an operation of its own."""
     value, result = operation.value, operation.result
     if not isinstance(value, list) or not all(
         isinstance(command, list) and len(command) == 3 for command in value
     ):
-        raise refuse(operation, f"the value of multi is a list of [f, key, value], not {value!r}")
+        raise build_operation_error(
+            operation, f"the value of multi is a list of [f, key, value], not {value!r}"
+        )
     if not value or not all(command[0] in _SINGLE for command in value):
-        raise refuse(operation, f"multi holds one or more of {', '.join(_SINGLE)}, not {value!r}")
+        raise build_operation_error(
+            operation, f"multi holds one or more of {', '.join(_SINGLE)}, not {value!r}"
+        )
     answered = operation.outcome == "ok" and result is not None
     if answered and (not isinstance(result, list) or len(result) != len(value)):
-        raise refuse(
+        raise build_operation_error(
             operation, f"the answer of multi is null or a list of {len(value)} answers, not {result!r}"
         )
     answers = result if answered else [None] * len(value)
@@ -137,75 +147,83 @@ def _parts(operation: Operation) -> list[Operation]:
     ]
 
 
-def _multi_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+def _parse_multi(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
     """Converts a transaction.
 
     Its argument is its commands, whose cells are indexes into the transaction's cells.
     """
     cell_by_key = {key: index for index, key in enumerate(named_keys(operation))}
     happened = operation.outcome != "ok" or operation.result is not None
-    commands = tuple(kind_of(command, cell_by_key) for command in _parts(operation)) if happened else ()
-    return Kind("multi", cells, commands, None, operation.outcome == "ok")
+    commands = (
+        tuple(parse_command(command, cell_by_key) for command in _split_transaction(operation))
+        if happened
+        else ()
+    )
+    return KvCommand("multi", cells, commands, None, operation.outcome == "ok")
 
 
-def _set_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+def _parse_set(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
     options = operation.value if isinstance(operation.value, dict) else {"value": operation.value}
     nx, xx, get = (options.get(name, False) is True for name in ("nx", "xx", "get"))
-    argument = Setting(_text(operation, options.get("value")), nx, xx, get)
+    argument = SetArguments(_to_text(operation, options.get("value")), nx, xx, get)
     answer: Hashable = operation.result is not None
     if get:
-        answer = _text_or_none(operation, operation.result)
-    return Kind("set", cells, argument, answer, operation.outcome == "ok" and not argument.plain)
+        answer = _to_text_or_none(operation, operation.result)
+    return KvCommand("set", cells, argument, answer, operation.outcome == "ok" and not argument.plain)
 
 
-def _cas_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+def _parse_cas(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
     value, result = operation.value, operation.result
     if not isinstance(value, list) or len(value) != 2:
-        raise refuse(operation, f"the value of cas is [expected, new], not {value!r}")
+        raise build_operation_error(operation, f"the value of cas is [expected, new], not {value!r}")
     swapped = result not in (0, "0") or result is False
-    return Kind("cas", cells, (_text_or_none(operation, value[0]), _text(operation, value[1])), swapped, True)
+    return KvCommand(
+        "cas", cells, (_to_text_or_none(operation, value[0]), _to_text(operation, value[1])), swapped, True
+    )
 
 
-def _incr_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+def _parse_incr(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
     value, result, answered = operation.value, operation.result, operation.outcome == "ok"
     if answered and not _is_integer(result):
-        raise refuse(operation, f"the answer of incr is a number, not {result!r}")
+        raise build_operation_error(operation, f"the answer of incr is a number, not {result!r}")
     if value is not None and not _is_integer(value):
-        raise refuse(operation, f"the value of incr is null or a number, not {value!r}")
-    return Kind("incr", cells, 1 if value is None else value, result, answered)
+        raise build_operation_error(operation, f"the value of incr is null or a number, not {value!r}")
+    return KvCommand("incr", cells, 1 if value is None else value, result, answered)
 
 
-def _count_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+def _parse_del_or_exists(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
     f, result = operation.f, operation.result
     if result is not None and not _is_integer(result):
-        raise refuse(operation, f"the answer of {f} is a number or null, not {result!r}")
-    return Kind(f, cells, None, result, operation.outcome == "ok" and result is not None)
+        raise build_operation_error(operation, f"the answer of {f} is a number or null, not {result!r}")
+    return KvCommand(f, cells, None, result, operation.outcome == "ok" and result is not None)
 
 
-def _mget_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+def _parse_mget(operation: Operation, cells: tuple[int, ...]) -> KvCommand:
     result = operation.result
     if operation.outcome != "ok":
-        return Kind("mget", cells, None, (), False)
+        return KvCommand("mget", cells, None, (), False)
     if not isinstance(result, list) or len(result) != len(cells):
-        raise refuse(operation, f"the answer of mget is a list of {len(cells)} values, not {result!r}")
-    return Kind("mget", cells, None, tuple(_text_or_none(operation, value) for value in result), True)
+        raise build_operation_error(
+            operation, f"the answer of mget is a list of {len(cells)} values, not {result!r}"
+        )
+    return KvCommand("mget", cells, None, tuple(_to_text_or_none(operation, value) for value in result), True)
 
 
 def _is_integer(value: Any) -> bool:
     return isinstance(value, int) and not isinstance(value, bool)
 
 
-def _text(operation: Operation, value: Any) -> str:
+def _to_text(operation: Operation, value: Any) -> str:
     if isinstance(value, bool) or not isinstance(value, str | int):
-        raise refuse(operation, f"the KV's values are strings or integers, not {value!r}")
+        raise build_operation_error(operation, f"the KV's values are strings or integers, not {value!r}")
     return str(value)
 
 
-def _text_or_none(operation: Operation, value: Any) -> str | None:
-    return None if value is None else _text(operation, value)
+def _to_text_or_none(operation: Operation, value: Any) -> str | None:
+    return None if value is None else _to_text(operation, value)
 
 
-def changes_nothing(kind: Kind) -> bool:
+def changes_nothing(kind: KvCommand) -> bool:
     """Returns whether the command leaves unchanged every state in which it can happen."""
     if kind.f in ("get", "exists", "mget"):
         return True
@@ -218,7 +236,7 @@ def changes_nothing(kind: Kind) -> bool:
     return bool(kind.f == "set" and kind.answered and not kind.argument.get and not kind.answer)
 
 
-def number(value: str | None) -> int | None:
+def parse_number(value: str | None) -> int | None:
     """Returns the value as incr reads it; None if it is not a number."""
     if value is None:
         return 0
@@ -231,7 +249,7 @@ def number(value: str | None) -> int | None:
 def step(state: Hashable, kind: Hashable) -> Cells | None:
     """Returns the cells after the command; None if it cannot give its reply in this state."""
     assert isinstance(state, tuple)
-    assert isinstance(kind, Kind)
+    assert isinstance(kind, KvCommand)
     before = tuple(state[cell] for cell in kind.cells)
     after = _STEPS[kind.f](before, kind)
     if after is None or after is before:
@@ -242,7 +260,7 @@ def step(state: Hashable, kind: Hashable) -> Cells | None:
     return tuple(result)
 
 
-def _read(before: Cells, kind: Kind) -> Cells | None:
+def _apply_read(before: Cells, kind: KvCommand) -> Cells | None:
     answers: Cells = kind.answer if kind.f == "mget" else (kind.answer,)
     for value, answer in zip(before, answers, strict=True):
         if value not in (answer, ANY):
@@ -250,12 +268,12 @@ def _read(before: Cells, kind: Kind) -> Cells | None:
     return answers
 
 
-def _mset(_before: Cells, kind: Kind) -> Cells | None:
+def _apply_mset(_before: Cells, kind: KvCommand) -> Cells | None:
     values: Cells = kind.argument
     return values
 
 
-def _count(before: Cells, kind: Kind) -> Cells | None:
+def _apply_del_or_exists(before: Cells, kind: KvCommand) -> Cells | None:
     cells = dict(zip(kind.cells, before, strict=True)).values() if kind.f == "del" else before
     unknown = sum(value == ANY for value in cells)
     known = sum(value is not None for value in cells) - unknown
@@ -264,8 +282,8 @@ def _count(before: Cells, kind: Kind) -> Cells | None:
     return before if kind.f == "exists" else (None,) * len(before)
 
 
-def _set(before: Cells, kind: Kind) -> Cells | None:
-    argument: Setting = kind.argument
+def _apply_set(before: Cells, kind: KvCommand) -> Cells | None:
+    argument: SetArguments = kind.argument
     value = before[0]
     if value == ANY and argument.plain:
         return (argument.value,)
@@ -283,7 +301,7 @@ def _set(before: Cells, kind: Kind) -> Cells | None:
     return (argument.value,) if applies else (value,)
 
 
-def _cas(before: Cells, kind: Kind) -> Cells | None:
+def _apply_cas(before: Cells, kind: KvCommand) -> Cells | None:
     expected, new = kind.argument
     matches = before[0] == expected
     if not kind.answer:
@@ -291,19 +309,19 @@ def _cas(before: Cells, kind: Kind) -> Cells | None:
     return (new,) if matches or before[0] == ANY else None
 
 
-def _incr(before: Cells, kind: Kind) -> Cells | None:
+def _apply_incr(before: Cells, kind: KvCommand) -> Cells | None:
     value = before[0]
     if value == ANY:
         return (str(kind.answer),) if kind.answered else before
     if value == UNSEEN_NUMBER:
         return None if kind.answered else before
-    present = number(value)
+    present = parse_number(value)
     if present is None or (kind.answered and kind.answer != present + kind.argument):
         return None
     return (str(present + kind.argument),)
 
 
-def _multi(before: Cells, kind: Kind) -> Cells | None:
+def _apply_multi(before: Cells, kind: KvCommand) -> Cells | None:
     """Applies a transaction's commands one after the other, with nothing in between.
 
     If nobody saw the replies, a command that cannot be executed (incr of a word) was refused, and the others
@@ -320,13 +338,13 @@ def _multi(before: Cells, kind: Kind) -> Cells | None:
     return after
 
 
-_STEPS: dict[str, Callable[[Cells, Kind], Cells | None]] = {
-    "get": _read, "mget": _read, "mset": _mset, "del": _count, "exists": _count,
-    "set": _set, "cas": _cas, "incr": _incr, "multi": _multi,
+_STEPS: dict[str, Callable[[Cells, KvCommand], Cells | None]] = {
+    "get": _apply_read, "mget": _apply_read, "mset": _apply_mset, "del": _apply_del_or_exists, "exists": _apply_del_or_exists,
+    "set": _apply_set, "cas": _apply_cas, "incr": _apply_incr, "multi": _apply_multi,
 }  # fmt: skip
 
 
-class Exposure(NamedTuple):
+class CellAccess(NamedTuple):
     """Which values of its one cell a command can tell apart, and what it leaves there."""
 
     exact: tuple[str | None, ...] = ()
@@ -341,39 +359,39 @@ class Exposure(NamedTuple):
     """Whether the command leaves an unknown number."""
 
 
-def exposure(kind: Kind) -> Exposure:
+def analyze_access(kind: KvCommand) -> CellAccess:
     """Returns the values that a command requires and produces in its first cell."""
     if kind.f == "get":
-        return Exposure((kind.answer,))
+        return CellAccess((kind.answer,))
     if kind.f == "set":
-        return _set_exposure(kind)
+        return _analyze_set_access(kind)
     if kind.f == "cas":
         expected, new = kind.argument
-        return Exposure((expected,), product=(new,)) if kind.answer else Exposure(everything=True)
+        return CellAccess((expected,), product=(new,)) if kind.answer else CellAccess(everything=True)
     if kind.f == "incr":
         if not kind.answered:
-            return Exposure(everything=True, counts=True)
+            return CellAccess(everything=True, counts=True)
         before = kind.answer - kind.argument
-        return Exposure((str(before), None) if before == 0 else (str(before),), product=(str(kind.answer),))
+        return CellAccess((str(before), None) if before == 0 else (str(before),), product=(str(kind.answer),))
     if kind.f in COUNTS:
         product: tuple[str | None] | None = (None,) if kind.f == "del" and kind.answer != 0 else None
         if not kind.answered:
-            return Exposure(product=product)
-        return Exposure((None,)) if kind.answer == 0 else Exposure(present=True, product=product)
+            return CellAccess(product=product)
+        return CellAccess((None,)) if kind.answer == 0 else CellAccess(present=True, product=product)
     if kind.f == "mset":
-        return Exposure(product=(kind.argument[0],))
-    return Exposure(kind.answer[:1])
+        return CellAccess(product=(kind.argument[0],))
+    return CellAccess(kind.answer[:1])
 
 
-def _set_exposure(kind: Kind) -> Exposure:
-    argument: Setting = kind.argument
+def _analyze_set_access(kind: KvCommand) -> CellAccess:
+    argument: SetArguments = kind.argument
     product = (argument.value,)
     if argument.plain:
-        return Exposure(product=product)
+        return CellAccess(product=product)
     if not kind.answered:
-        return Exposure(everything=True, product=product)
+        return CellAccess(everything=True, product=product)
     if argument.get:
-        return Exposure((kind.answer,), product=product)
+        return CellAccess((kind.answer,), product=product)
     if kind.answer == argument.nx:
-        return Exposure((None,), product=product if kind.answer else None)
-    return Exposure(present=True, product=product if kind.answer else None)
+        return CellAccess((None,), product=product if kind.answer else None)
+    return CellAccess(present=True, product=product if kind.answer else None)

@@ -9,12 +9,12 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from itertools import accumulate
 from typing import cast
 
-from faultlab.checker.models.kv_kinds import ANY, UNSEEN_NUMBER, number
+from faultlab.checker.models.kv_kinds import ANY, UNSEEN_NUMBER, parse_number
 from faultlab.checker.search.timeline import Timeline
 
 Prefix = tuple[int, int]
 NOWHERE: Prefix = (-1, -1)
-_MOST_ORPHANS = 3
+_MAX_ORPHANS = 3
 
 
 class Prefixes:
@@ -28,7 +28,7 @@ class Prefixes:
     def __init__(self, answers: Iterable[str]) -> None:
         self._answers = sorted(set(answers))
 
-    def place(self, text: str) -> Prefix:
+    def locate(self, text: str) -> Prefix:
         """Returns the state that represents `text`."""
         number = bisect_left(self._answers, text)
         if number < len(self._answers) and self._answers[number].startswith(text):
@@ -42,7 +42,7 @@ class Prefixes:
             return NOWHERE
         if self._answers[number].startswith(text, length):
             return number, length + len(text)
-        return self.place(self._answers[number][:length] + text)
+        return self.locate(self._answers[number][:length] + text)
 
     def leads_to(self, state: Prefix, answer: str) -> bool:
         """Whether `answer` begins with the string that the state represents."""
@@ -74,9 +74,9 @@ class StringLookahead:
                 puts.setdefault(text, []).append((timeline.opens[index], index))
         for opens, text in lost_puts:
             puts.setdefault(text, []).append((opens, len(kinds)))
-        self._last_put = self._last_puts(puts)
+        self._last_put = self._find_last_puts(puts)
 
-    def _last_puts(self, puts: Mapping[str, list[tuple[int, int]]]) -> dict[int, int]:
+    def _find_last_puts(self, puts: Mapping[str, list[tuple[int, int]]]) -> dict[int, int]:
         """Maps each get to the last return among the puts that may precede it and lead to its result; -1 if
         none.
         """
@@ -96,7 +96,7 @@ class StringLookahead:
             result[index] = last
         return result
 
-    def doomed(self, state: Hashable, frontier: int, mask: int) -> bool:
+    def is_doomed(self, state: Hashable, frontier: int, mask: int) -> bool:
         """Returns whether the state cannot lead to the next get's result, and no put can change that."""
         timeline = self._timeline
         for position in range(bisect_left(self._gets, frontier), len(self._gets)):
@@ -133,15 +133,15 @@ class ValueLookahead:
         self._last_makers = last_makers
         self._made_numbers: dict[int, int] = {}
         for value, last in last_makers.items() if slack else ():
-            made = number(value)
+            made = parse_number(value)
             if made is not None:
                 self._made_numbers[made] = max(last, self._made_numbers.get(made, -1))
         self._sorted_numbers = sorted(self._made_numbers)
-        self._orphans = self._sweep()
+        self._orphans = self._find_orphans()
 
     def _last_maker(self, value: str | None) -> int:
         last = self._last_makers.get(value, -1)
-        needed = number(value)
+        needed = parse_number(value)
         if self._slack and value is not None and needed is not None:
             low = bisect_left(self._sorted_numbers, needed - self._slack)
             high = bisect_right(self._sorted_numbers, needed)
@@ -149,7 +149,7 @@ class ValueLookahead:
             last = max(last, max((self._made_numbers[made] for made in near), default=-1))
         return last
 
-    def _sweep(self) -> list[tuple[str | None, ...]]:
+    def _find_orphans(self) -> list[tuple[str | None, ...]]:
         """Returns, for each frontier, some values that are still needed and can no longer be written."""
         intervals = sorted(
             (last + 1, -observers[-1], index, value)
@@ -166,10 +166,10 @@ class ValueLookahead:
                 position += 1
             while active and -active[0][0] < frontier:
                 heapq.heappop(active)
-            result.append(tuple(value for _, _, value in active[:_MOST_ORPHANS]))
+            result.append(tuple(value for _, _, value in active[:_MAX_ORPHANS]))
         return result
 
-    def doomed(self, state: Hashable, frontier: int, mask: int) -> bool:
+    def is_doomed(self, state: Hashable, frontier: int, mask: int) -> bool:
         """Returns whether a remaining operation needs a value that is neither the current one nor can be
         written again.
         """
@@ -177,17 +177,17 @@ class ValueLookahead:
         current = state[0]
         return current != ANY and any(
             value != current
-            and not self._reaches(current, value)
+            and not self._can_count_up_to(current, value)
             and self._still_needed(value, frontier, mask)
             for value in self._orphans[frontier]
         )
 
-    def _reaches(self, there: str | None, value: str | None) -> bool:
+    def _can_count_up_to(self, current: str | None, value: str | None) -> bool:
         """Returns whether increments without a reply may lead from `current` to `value`."""
         if not self._slack or value is None:
             return False
-        low, high = number(there), number(value)
-        return there == UNSEEN_NUMBER or (
+        low, high = parse_number(current), parse_number(value)
+        return current == UNSEEN_NUMBER or (
             low is not None and high is not None and low <= high <= low + self._slack
         )
 

@@ -16,7 +16,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from typing import Any
 
 from faultlab.checker.models.append import AppendModel
-from faultlab.checker.models.base import Model, RegisterModel, Search, refuse
+from faultlab.checker.models.base import Model, RegisterModel, Search, build_operation_error
 from faultlab.checker.models.kv import KvModel
 from faultlab.checker.models.transactions import TransactionsModel
 from faultlab.checker.models.write_once import WriteOnceModel
@@ -45,15 +45,17 @@ class MixedModel:
         """`models` are those that an operation may name."""
         self._models = models or {}
 
-    def _model(self, operation: Operation) -> Model:
+    def _model_of_operation(self, operation: Operation) -> Model:
         if operation.model is not None:
             if operation.model not in self._models:
-                raise refuse(
+                raise build_operation_error(
                     operation, f"its model is {operation.model!r}; write one of {', '.join(self._models)}"
                 )
             return self._models[operation.model]
         if operation.f not in _BY_F:
-            raise refuse(operation, f"the model mixed knows {', '.join(_BY_F)}, not {operation.f}")
+            raise build_operation_error(
+                operation, f"the model mixed knows {', '.join(_BY_F)}, not {operation.f}"
+            )
         return _BY_F[operation.f]
 
     def model_of(self, operations: Sequence[Operation]) -> Model:
@@ -61,10 +63,12 @@ class MixedModel:
         typed = [operation for operation in operations if operation.f != "read" or operation.model]
         if not typed:
             return _REGISTER
-        chosen = self._model(typed[0])
+        chosen = self._model_of_operation(typed[0])
         for operation in operations if typed[0].model else typed:
-            if self._model(operation) is not chosen:
-                raise refuse(operation, f"{typed[0].describe()} uses the same key as another data type")
+            if self._model_of_operation(operation) is not chosen:
+                raise build_operation_error(
+                    operation, f"{typed[0].describe()} uses the same key as another data type"
+                )
         if isinstance(chosen, AppendModel) and not typed[0].model:
             for operation in operations:
                 chosen.keys(operation)  # reads have passed as those of a register, which may hold anything
@@ -72,9 +76,9 @@ class MixedModel:
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
         """Delegates to the operation's model."""
-        return self._model(operation).keys(operation)
+        return self._model_of_operation(operation).keys(operation)
 
-    def reads_only(self, operation: Operation) -> bool:
+    def is_read_only(self, operation: Operation) -> bool:
         """Returns whether the operation is a read."""
         return operation.f == "read"
 
@@ -82,9 +86,9 @@ class MixedModel:
         """Searches from null, the empty list, or 0."""
         return self.model_of(operations).search(operations)
 
-    def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
+    def searches_from_any_state(self, operations: Sequence[Operation]) -> list[Search] | None:
         """Delegates to the key's model."""
-        return self.model_of(operations).searches_from_any(operations)
+        return self.model_of(operations).searches_from_any_state(operations)
 
     def initial(self) -> Hashable:
         """Returns the state of a key whose type is still unknown."""
@@ -96,19 +100,19 @@ class MixedModel:
         """
         model, inner = state
         if model is None and (operation.f != "read" or operation.model):
-            model = self._model(operation)
+            model = self._model_of_operation(operation)
             inner = model.initial()
         after = (model or _REGISTER).step(inner, operation)
         return None if after is None else (model, after)
 
-    def show(self, state: Any) -> str:
+    def format_state(self, state: Any) -> str:
         """Formats the state with the key's model."""
         model: Model = state[0] or _REGISTER
-        return model.show(state[1])
+        return model.format_state(state[1])
 
-    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+    def find_phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds a phantom read with the key's model."""
-        return self.model_of(operations).phantom_read(operations)
+        return self.model_of(operations).find_phantom_read(operations)
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns the dependencies according to the key's model."""

@@ -11,10 +11,10 @@ An update removes the values that its writer had seen. Concurrent values stay, a
 from collections.abc import Hashable, Sequence
 from typing import Any
 
-from faultlab.checker.models.base import Search, begun_before, refuse
-from faultlab.checker.order import links
+from faultlab.checker.models.base import Search, build_operation_error, has_possible_predecessor
+from faultlab.checker.order import find_process_links
 from faultlab.checker.search.states import Call, StateSearch
-from faultlab.checker.values import freeze, in_json, thaw
+from faultlab.checker.values import format_json, freeze, thaw
 from faultlab.history.operations import Operation
 
 Values = frozenset[Hashable]
@@ -30,23 +30,29 @@ class SiblingsModel:
         value = operation.value
         if operation.f == "read":
             if not isinstance(operation.result, list | None):
-                raise refuse(operation, f"a read returns a list of values, not {operation.result!r}")
+                raise build_operation_error(
+                    operation, f"a read returns a list of values, not {operation.result!r}"
+                )
         elif operation.f != "update":
-            raise refuse(operation, f"the model siblings knows read, update, not {operation.f}")
+            raise build_operation_error(
+                operation, f"the model siblings knows read, update, not {operation.f}"
+            )
         elif not (isinstance(value, dict) and "value" in value and isinstance(value.get("replaces"), list)):
-            raise refuse(operation, f'an update is {{"value": new, "replaces": [...]}}, not {value!r}')
+            raise build_operation_error(
+                operation, f'an update is {{"value": new, "replaces": [...]}}, not {value!r}'
+            )
         return (operation.key,)
 
-    def reads_only(self, operation: Operation) -> bool:
+    def is_read_only(self, operation: Operation) -> bool:
         """Returns whether the operation is a read."""
         return operation.f == "read"
 
     def search(self, operations: Sequence[Operation]) -> Search:
         """Searches from the empty set."""
         calls = [Call(_effect(op), op.f == "read", op.start, op.end) for op in operations]
-        return StateSearch(calls, self.initial(), _step, links(operations))
+        return StateSearch(calls, self.initial(), _step, find_process_links(operations))
 
-    def searches_from_any(self, _operations: Sequence[Operation]) -> list[Search] | None:
+    def searches_from_any_state(self, _operations: Sequence[Operation]) -> list[Search] | None:
         """Returns None: windows always start at the initial state."""
         return None
 
@@ -58,9 +64,9 @@ class SiblingsModel:
         """Applies an update, or compares a read."""
         return _step(state, _effect(operation))
 
-    def show(self, state: Any) -> str:
+    def format_state(self, state: Any) -> str:
         """Formats the values as a JSON list."""
-        return in_json(sorted(map(thaw, state), key=str))
+        return format_json(sorted(map(thaw, state), key=str))
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns the updates that add a value which a kept read saw, or remove a kept update's value."""
@@ -79,14 +85,14 @@ class SiblingsModel:
                 needed.extend((removes if added else adds).pop(value, ()))
         return set(needed) - kept
 
-    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+    def find_phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds a read of a value that nobody had begun to write."""
         writers: dict[Hashable, list[Operation]] = {}
         for operation in operations:
             for value in _effect(operation)[1]:
                 writers.setdefault(value, []).append(operation)
-        for read in filter(self.reads_only, operations):
-            if not all(begun_before(read, writers.get(value, ())) for value in _effect(read)[0]):
+        for read in filter(self.is_read_only, operations):
+            if not all(has_possible_predecessor(read, writers.get(value, ())) for value in _effect(read)[0]):
                 return read
         return None
 

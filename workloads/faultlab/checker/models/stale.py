@@ -14,7 +14,7 @@ from bisect import bisect_right
 from collections.abc import Hashable, Sequence
 from typing import Any
 
-from faultlab.checker.models.base import Search, begun_before, refuse
+from faultlab.checker.models.base import Search, build_operation_error, has_possible_predecessor
 from faultlab.checker.models.mixed import MixedModel
 from faultlab.checker.values import freeze
 from faultlab.history.operations import Operation
@@ -37,14 +37,14 @@ class StaleReadsModel(MixedModel):
         ]
         model = self.model_of(operations)
         check = _CHECKS.get(model.name)
-        phantom = check(updates, reads) if check else model.phantom_read(operations) is not None
+        phantom = check(updates, reads) if check else model.find_phantom_read(operations) is not None
         return _NoOrder() if phantom else super().search(updates)
 
-    def searches_from_any(self, _operations: Sequence[Operation]) -> list[Search] | None:
+    def searches_from_any_state(self, _operations: Sequence[Operation]) -> list[Search] | None:
         """Returns None: a read may show any earlier state, so no later window can prove it wrong."""
         return None
 
-    def phantom_read(self, _operations: Sequence[Operation]) -> Operation | None:
+    def find_phantom_read(self, _operations: Sequence[Operation]) -> Operation | None:
         """Returns None, since `search` already checks for phantom reads."""
         return None
 
@@ -53,19 +53,21 @@ class StaleReadsModel(MixedModel):
         return state if operation.f == "read" else super().step(state, operation)
 
 
-def _value_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+def _has_phantom_value(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
     writers: dict[Hashable, list[Operation]] = {}
     for operation in updates:
         value = operation.value[1] if operation.f == "cas" else operation.value
         writers.setdefault(freeze(value), []).append(operation)
-    return not all(begun_before(read, writers.get(freeze(read.result), ())) for read in reads)
+    return not all(has_possible_predecessor(read, writers.get(freeze(read.result), ())) for read in reads)
 
 
-def _list_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+def _has_phantom_list(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
     appends_by_value: dict[str, list[Operation]] = {}
     for operation in updates if reads else ():
         if operation.f != "append" or not operation.value.endswith(",") or "," in operation.value[:-1]:
-            raise refuse(operation, "stale-reads takes lists of appends that each end in their only comma")
+            raise build_operation_error(
+                operation, "stale-reads takes lists of appends that each end in their only comma"
+            )
         appends_by_value.setdefault(operation.value, []).append(operation)
     longest_read = ""
     values: list[str] = []
@@ -75,12 +77,12 @@ def _list_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operation]
         longest_read = read.result
         values = [f"{value}," for value in longest_read.split(",")[:-1]]
         if "".join(values) != longest_read or not all(
-            begun_before(read, appends_by_value.get(value, ())) for value in values
+            has_possible_predecessor(read, appends_by_value.get(value, ())) for value in values
         ):
             return True
     for value in values:
         if len(appends_by_value[value]) > 1:
-            raise refuse(
+            raise build_operation_error(
                 appends_by_value[value][1], f"{value!r} is appended twice; stale-reads needs unique values"
             )
     return len(set(values)) < len(values) or _overtakes(
@@ -91,26 +93,26 @@ def _list_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operation]
 def _overtakes(listed: Sequence[Operation], appends: Sequence[Operation]) -> bool:
     """Whether one of the `listed` appends began after the end of one that is listed later, or not at all."""
     unlisted = {op.index for op in appends} - {op.index for op in listed}
-    first_ended = min((op for op in appends if op.index in unlisted), key=_end, default=None)
+    first_ended = min((op for op in appends if op.index in unlisted), key=_end_or_infinity, default=None)
     for append in reversed(listed):
         if (
             first_ended is not None
             and first_ended.end is not None
-            and not begun_before(first_ended, [append])
+            and not has_possible_predecessor(first_ended, [append])
         ):
             return True
-        first_ended = min(append, first_ended or append, key=_end)
+        first_ended = min(append, first_ended or append, key=_end_or_infinity)
     return False
 
 
-def _end(operation: Operation) -> float:
+def _end_or_infinity(operation: Operation) -> float:
     return math.inf if operation.end is None else operation.end
 
 
-def _number_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+def _has_phantom_number(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
     for operation in updates if reads else ():
         if operation.f != "incr" or operation.value not in (None, 1):
-            raise refuse(operation, "stale-reads takes counters that only go up by 1")
+            raise build_operation_error(operation, "stale-reads takes counters that only go up by 1")
     starts = sorted(operation.start for operation in updates)
     updates_by_process: dict[int | str, list[Operation]] = {}
     for operation in sorted(updates, key=lambda operation: operation.index):
@@ -125,10 +127,10 @@ def _number_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operatio
             begun -= 1
         if not str(read.result).isdecimal() or int(read.result) > begun:
             return True
-    return _counted_later(updates, reads)
+    return _reads_future_count(updates, reads)
 
 
-def _counted_later(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
+def _reads_future_count(updates: Sequence[Operation], reads: Sequence[Operation]) -> bool:
     """Returns whether a read shows a number that the counter can have reached only after the read.
 
     The reply to an incr says which step it made. The other steps were made by increments without a reply, at
@@ -140,10 +142,10 @@ def _counted_later(updates: Sequence[Operation], reads: Sequence[Operation]) -> 
     for count in range(1, len(updates) + 1):
         start = answered[str(count)] if str(count) in answered else next(others, math.inf)
         reached.append(max(reached[-1], start))
-    return any(reached[int(read.result)] > _end(read) for read in reads)
+    return any(reached[int(read.result)] > _end_or_infinity(read) for read in reads)
 
 
-_CHECKS = {"mixed": _value_from_thin_air, "append": _list_from_thin_air, "kv": _number_from_thin_air}
+_CHECKS = {"mixed": _has_phantom_value, "append": _has_phantom_list, "kv": _has_phantom_number}
 """The phantom read checks, by the name of the key's model."""
 
 

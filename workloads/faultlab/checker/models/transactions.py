@@ -8,10 +8,15 @@ other group shares.
 from collections.abc import Hashable, Sequence
 from typing import Any, NamedTuple
 
-from faultlab.checker.models.base import LISTS_NEED_SEQUENTIAL, Search, begun_before, refuse
-from faultlab.checker.order import links
+from faultlab.checker.models.base import (
+    LISTS_NEED_SEQUENTIAL,
+    Search,
+    build_operation_error,
+    has_possible_predecessor,
+)
+from faultlab.checker.order import find_process_links
 from faultlab.checker.search.states import Call, StateSearch
-from faultlab.checker.values import freeze, in_json, thaw
+from faultlab.checker.values import format_json, freeze, thaw
 from faultlab.history.operations import Operation
 
 
@@ -23,7 +28,7 @@ class Step(NamedTuple):
     value: Hashable
 
 
-def steps_of(operation: Operation, known: Sequence[str] = ("r", "w")) -> list[tuple[str, str, Any]]:
+def parse_steps(operation: Operation, known: Sequence[str] = ("r", "w")) -> list[tuple[str, str, Any]]:
     """Returns a transaction's steps, including its reads only if it got a reply. Raises HistoryError."""
     answered = operation.outcome == "ok" and operation.result is not None
     steps = operation.result if answered else operation.value or []
@@ -31,20 +36,24 @@ def steps_of(operation: Operation, known: Sequence[str] = ("r", "w")) -> list[tu
         isinstance(step, list) and len(step) == 3 and step[0] in known for step in steps
     ):
         why = f"a transaction is a list of [{' or '.join(known)}, key, value], not {steps!r:.80}"
-        raise refuse(operation, LISTS_NEED_SEQUENTIAL if "append" not in known and _appends(steps) else why)
+        raise build_operation_error(
+            operation, LISTS_NEED_SEQUENTIAL if "append" not in known and _has_append(steps) else why
+        )
     return [(f, str(key), value) for f, key, value in steps if answered or f != "r"]
 
 
-def _appends(steps: Any) -> bool:
+def _has_append(steps: Any) -> bool:
     return isinstance(steps, list) and any(
         isinstance(step, list) and step[:1] == ["append"] for step in steps
     )
 
 
-def _frozen(operation: Operation) -> tuple[Step, ...]:
+def _freeze_steps(operation: Operation) -> tuple[Step, ...]:
     if operation.f == "read" and operation.outcome == "ok" and operation.result is None:
-        raise refuse(operation, "a read among transactions returns a list of [r, key, value], not null")
-    return tuple(Step(f, key, freeze(value)) for f, key, value in steps_of(operation))
+        raise build_operation_error(
+            operation, "a read among transactions returns a list of [r, key, value], not null"
+        )
+    return tuple(Step(f, key, freeze(value)) for f, key, value in parse_steps(operation))
 
 
 class TransactionsModel:
@@ -55,20 +64,20 @@ class TransactionsModel:
     def keys(self, operation: Operation) -> Sequence[str | None]:
         """Returns the group, or else all keys of the steps."""
         if operation.f not in ("read", "txn"):
-            raise refuse(operation, f"the model txn knows read, txn, not {operation.f}")
-        keys = [key for _, key, _ in steps_of(operation)]
+            raise build_operation_error(operation, f"the model txn knows read, txn, not {operation.f}")
+        keys = [key for _, key, _ in parse_steps(operation)]
         return keys if keys and operation.key is None else (operation.key,)
 
-    def reads_only(self, operation: Operation) -> bool:
+    def is_read_only(self, operation: Operation) -> bool:
         """Returns whether none of the transaction's steps writes."""
-        return all(f == "r" for f, _, _ in steps_of(operation))
+        return all(f == "r" for f, _, _ in parse_steps(operation))
 
     def search(self, operations: Sequence[Operation]) -> Search:
         """Searches from the empty store."""
-        calls = [Call(_frozen(op), self.reads_only(op), op.start, op.end) for op in operations]
-        return StateSearch(calls, self.initial(), _step, links(operations))
+        calls = [Call(_freeze_steps(op), self.is_read_only(op), op.start, op.end) for op in operations]
+        return StateSearch(calls, self.initial(), _step, find_process_links(operations))
 
-    def searches_from_any(self, _operations: Sequence[Operation]) -> list[Search] | None:
+    def searches_from_any_state(self, _operations: Sequence[Operation]) -> list[Search] | None:
         """Returns None: windows always start at the initial state."""
         return None
 
@@ -78,38 +87,38 @@ class TransactionsModel:
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
         """Applies all steps at once."""
-        return _step(state, _frozen(operation))
+        return _step(state, _freeze_steps(operation))
 
-    def show(self, state: Any) -> str:
+    def format_state(self, state: Any) -> str:
         """Formats the keys and values as JSON."""
-        return in_json({key: thaw(value) for key, value in sorted(state)})
+        return format_json({key: thaw(value) for key, value in sorted(state)})
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Returns the writers of the values that kept transactions read, transitively."""
-        writers, needed = _writers(operations), list(kept)
+        writers, needed = _index_writers(operations), list(kept)
         for index in needed:
-            for step in _frozen(operations[index]):
+            for step in _freeze_steps(operations[index]):
                 needed.extend(writers.pop(step, ()))
         return set(needed) - kept
 
-    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+    def find_phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds a transaction that read a value which nobody had begun to write."""
-        writers = _writers(operations)
+        writers = _index_writers(operations)
         for index, operation in enumerate(operations):
-            for step in _frozen(operation):
+            for step in _freeze_steps(operation):
                 sources = writers.get(step, ())
                 if step.f == "w" or step.value is None or index in sources:
                     continue
-                if not begun_before(operation, [operations[source] for source in sources]):
+                if not has_possible_predecessor(operation, [operations[source] for source in sources]):
                     return operation
         return None
 
 
-def _writers(operations: Sequence[Operation]) -> dict[Step, list[int]]:
+def _index_writers(operations: Sequence[Operation]) -> dict[Step, list[int]]:
     """Maps each possible read to the transactions that wrote its value."""
     writers: dict[Step, list[int]] = {}
     for index, operation in enumerate(operations):
-        for step in _frozen(operation):
+        for step in _freeze_steps(operation):
             if step.f == "w":
                 writers.setdefault(step._replace(f="r"), []).append(index)
     return writers

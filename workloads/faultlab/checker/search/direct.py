@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from faultlab.checker.search.witness import accesses_have_order
 from faultlab.checker.search.zones import NO_VALUE, Access
-from faultlab.checker.values import freeze, same
+from faultlab.checker.values import are_equal, freeze
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS
 
@@ -42,7 +42,7 @@ class _Register:
         self.clock = 0
         """Numbers the starts and ends of the accesses."""
 
-    def overlap(self, invoke: Event) -> None:
+    def add_overlapping(self, invoke: Event) -> None:
         """Opens an operation while others are open."""
         if self.alone is not None:
             self.overlapping[self.alone.process] = (self.end_run(), self.alone)
@@ -79,7 +79,7 @@ def prove_registers(events: Sequence[Event], *, cas: bool) -> tuple[int, int] | 
     Returns its numbers of operations and of keys, or None if it is not proven.
     """
     registers: defaultdict[str | None, _Register] = defaultdict(_Register)
-    count = _apply(events, registers, cas=cas)
+    count = _apply_events(events, registers, cas=cas)
     if count is None or None in registers:  # Without a key, the values may be [key, value] tuples.
         return None
     for register in registers.values():
@@ -88,7 +88,9 @@ def prove_registers(events: Sequence[Event], *, cas: bool) -> tuple[int, int] | 
     return count, len(registers)
 
 
-def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, cas: bool) -> int | None:
+def _apply_events(
+    events: Sequence[Event], registers: dict[str | None, _Register], *, cas: bool
+) -> int | None:
     """Fills in the registers and returns the number of operations, or None to give up.
 
     This is one long loop because a call for each event would add a third to its time.
@@ -98,7 +100,7 @@ def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, c
     count, now = 0, events[0].time if events else 0
     need: Hashable
     make: Hashable
-    for event in chain(events, _given_up(opened, events)):
+    for event in chain(events, _time_out_open_operations(opened, events)):
         if event.time < now or event.uncertainty_ns:
             return None
         now, process, kind = event.time, event.process, event.type
@@ -111,7 +113,7 @@ def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, c
             if invoked.alone is None and not invoked.overlapping:
                 invoked.alone = event
             else:
-                invoked.overlap(event)
+                invoked.add_overlapping(event)
             continue
 
         # A completion closes it. Its `start` is 0 if it was alone.
@@ -145,7 +147,7 @@ def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, c
                 need, make = freeze(value[0]), freeze(value[1])
             else:
                 return None
-            if result is not None and result is not value and not same(result, value):
+            if result is not None and result is not value and not are_equal(result, value):
                 return None
 
         # Apply it at once if it was alone and fits the value, otherwise record it. A failed one did nothing.
@@ -165,7 +167,9 @@ def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, c
     return count
 
 
-def _given_up(opened: dict[int | str, _Register | None], events: Sequence[Event]) -> Iterator[Event]:
+def _time_out_open_operations(
+    opened: dict[int | str, _Register | None], events: Sequence[Event]
+) -> Iterator[Event]:
     """Yields an `info` for each operation that is still open when this generator starts."""
     for process, register in list(opened.items()):
         if register is not None:

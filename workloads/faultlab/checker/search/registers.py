@@ -84,15 +84,15 @@ class RegisterSearch:
             self.makes.append(NOTHING if make == need else make)
         self._start = values + 1
         self._states = values + 2
-        self._study_infos([steps[number] for _, number in maybe])
-        self._study_values(initial)
+        self._index_info_steps([steps[number] for _, number in maybe])
+        self._index_values(initial)
         self.explored = 0
         self.furthest = 0
         """The largest frontier reached: all returns before it can be put in order."""
         self._visited: Visited[int] = Visited()
         self._stack: list[_Configuration] = [(0, 0, self._start if initial is None else initial, 0)]
 
-    def _study_infos(self, infos: list[Step]) -> None:
+    def _index_info_steps(self, infos: list[Step]) -> None:
         self._info_by_make: dict[int, list[int]] = {}
         """Maps a value to the numbers of the classes of info twins that make it."""
         self._info_classes: list[tuple[int, int, list[int]]] = []
@@ -107,7 +107,7 @@ class RegisterSearch:
             self._info_classes[twin][2].append(number)
         self._conditional = [twin for twin, (need, _, _) in enumerate(self._info_classes) if need != NOTHING]
 
-    def _study_values(self, initial: int | None) -> None:
+    def _index_values(self, initial: int | None) -> None:
         """Records, for each value, the operations that need it and the last one that can make it again."""
         makers = [int(initial is None or value == initial) for value in range(self._states)]
         last_maker = [-1] * self._states
@@ -154,7 +154,9 @@ class RegisterSearch:
                 self.furthest = frontier
             if frontier == self.timeline.count:
                 return True
-            if self._visited.seen(((frontier * self._states + state) << self.timeline.width) | mask, used):
+            if self._visited.check_and_add(
+                ((frontier * self._states + state) << self.timeline.width) | mask, used
+            ):
                 continue
             stack.extend(self._successors(frontier, mask, state, used))
         return False
@@ -192,7 +194,7 @@ class RegisterSearch:
     def _successors(self, frontier: int, mask: int, state: int, used: int) -> list[_Configuration]:
         """Returns the successor configurations, the most promising last so that it is popped first."""
         bits, needs, makes = self.timeline.bits, self.needs, self.makes
-        forced = self._forced(frontier, mask, state)
+        forced = self._find_forced_writer(frontier, mask, state)
         if forced == _NEVER:
             return []
         waiting = [index for index in self.timeline.open[frontier] if not mask & bits[index]]
@@ -204,11 +206,11 @@ class RegisterSearch:
         for index in waiting:
             if needs[index] == NOTHING and self._last_observer[makes[index]] < frontier:
                 dead |= bits[index]
-        result = self._placed_infos(frontier, mask, state, used, waiting, dead)
-        result += self._placed_writes(frontier, mask, state, used, waiting, dead)
+        result = self._successors_by_info(frontier, mask, state, used, waiting, dead)
+        result += self._successors_by_write(frontier, mask, state, used, waiting, dead)
         return result
 
-    def _placed_writes(
+    def _successors_by_write(
         self, frontier: int, mask: int, state: int, used: int, waiting: list[int], dead: int
     ) -> list[_Configuration]:
         """Returns the configurations after each certain write that may come next (rules 3 and 6).
@@ -241,7 +243,7 @@ class RegisterSearch:
             candidates.append(best)
         return candidates
 
-    def _forced(self, frontier: int, mask: int, state: int) -> int:
+    def _find_forced_writer(self, frontier: int, mask: int, state: int) -> int:
         """Returns the only operation that may overwrite the state (rule 5); -1 if any may, and _NEVER if none
         may.
         """
@@ -259,7 +261,7 @@ class RegisterSearch:
             found = index
         return found
 
-    def _placed_infos(
+    def _successors_by_info(
         self, frontier: int, mask: int, state: int, used: int, waiting: list[int], dead: int
     ) -> list[_Configuration]:
         """Returns the configurations after each info operation whose value may be needed next (rules 2 and

@@ -57,11 +57,11 @@ class StateSearch:
         self._step = step
         self._kinds: list[Hashable] = []
         numbers: dict[Hashable, int] = {}
-        self._kind_of = [self._kind_number(calls[number].kind, numbers) for number in self.numbers]
+        self._kind_of = [self._intern_kind(calls[number].kind, numbers) for number in self.numbers]
         self._reads = [calls[number].reads for number in self.numbers]
         self._infos: dict[int, list[int]] = {}
         for number, (_, call) in enumerate(maybe):
-            self._infos.setdefault(self._kind_number(calls[call].kind, numbers), []).append(number)
+            self._infos.setdefault(self._intern_kind(calls[call].kind, numbers), []).append(number)
         self._transitions: list[dict[int, int]] = [{} for _ in self._kinds]
         self._states: list[State] = [initial]
         self._state_numbers: dict[State, int] = {initial: 0}
@@ -72,7 +72,7 @@ class StateSearch:
         self._visited: Visited[tuple[int, int, int, int]] = Visited()
         self._stack: list[tuple[int, int, int, int, int]] = [(0, 0, 0, _FREE, 0)]
 
-    def _kind_number(self, kind: Hashable, numbers: dict[Hashable, int]) -> int:
+    def _intern_kind(self, kind: Hashable, numbers: dict[Hashable, int]) -> int:
         number = numbers.setdefault(kind, len(self._kinds))
         if number == len(self._kinds):
             self._kinds.append(kind)
@@ -105,11 +105,11 @@ class StateSearch:
                 return True
             if self.doomed is not None and self.doomed(self._states[state], frontier, mask):
                 continue
-            if not self._visited.seen((frontier, mask, state, before), used):
+            if not self._visited.check_and_add((frontier, mask, state, before), used):
                 self._push_successors(frontier, mask, state, before, used)
         return False
 
-    def _next(self, state: int, kind: int) -> int:
+    def _transition(self, state: int, kind: int) -> int:
         """Returns the number of the state after a call of this kind, or _IMPOSSIBLE. Results are cached."""
         known = self._transitions[kind].get(state)
         if known is not None:
@@ -140,7 +140,11 @@ class StateSearch:
             if frontier == count:
                 return frontier, 0, _FREE
             for index in self.timeline.open[frontier]:
-                if reads[index] and not mask & bits[index] and self._next(state, kind_of[index]) == state:
+                if (
+                    reads[index]
+                    and not mask & bits[index]
+                    and self._transition(state, kind_of[index]) == state
+                ):
                     if links is not None and not links.may_follow(index, frontier, mask, bits):
                         continue
                     mask |= bits[index]
@@ -166,17 +170,17 @@ class StateSearch:
             if links.any and not links.may_follow(index, frontier, mask, bits):
                 continue
             kinds.add(kind)
-            after = self._next(state, kind)
+            after = self._transition(state, kind)
             if after == state and self._reads[index]:
                 continue
-            if after != _IMPOSSIBLE and (before == _FREE or self._next(before, kind) != after):
+            if after != _IMPOSSIBLE and (before == _FREE or self._transition(before, kind) != after):
                 certain.append((frontier, mask | bits[index], after, _FREE, used))
         self._push_infos(frontier, mask, state, before, used, kinds)
         promising = next(
             (
                 position
                 for position, successor in enumerate(certain)
-                if self._next(successor[2], next_kind) != _IMPOSSIBLE
+                if self._transition(successor[2], next_kind) != _IMPOSSIBLE
             ),
             None,
         )
@@ -200,11 +204,11 @@ class StateSearch:
             number = self._next_info(numbers, frontier, mask, used)
             if number is None:
                 continue
-            after = self._next(state, kind)
-            if after in (_IMPOSSIBLE, state) or (before != _FREE and self._next(before, kind) == after):
+            after = self._transition(state, kind)
+            if after in (_IMPOSSIBLE, state) or (before != _FREE and self._transition(before, kind) == after):
                 continue
             successor = (frontier, mask, after, state, used | 1 << number)
-            if self._next(after, next_kind) != _IMPOSSIBLE:
+            if self._transition(after, next_kind) != _IMPOSSIBLE:
                 promising.append(successor)
             else:
                 self._stack.append(successor)

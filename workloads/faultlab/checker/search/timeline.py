@@ -33,9 +33,9 @@ class Timeline:
         self.open: list[tuple[int, ...]] = []
         """The operations that are open at each frontier, earliest return first."""
         self.width = 0
-        self._assign(starts)
+        self._assign_slots(starts)
 
-    def _assign(self, starts: Sequence[int]) -> None:
+    def _assign_slots(self, starts: Sequence[int]) -> None:
         arrivals = sorted(range(self.count), key=lambda index: (self.opens[index], starts[index], index))
         slots = [0] * self.count
         free: list[int] = []

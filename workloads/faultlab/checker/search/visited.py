@@ -21,7 +21,7 @@ class Visited(Generic[K]):
     def __len__(self) -> int:
         return len(self._least)
 
-    def seen(self, key: K, used: int) -> bool:
+    def check_and_add(self, key: K, used: int) -> bool:
         """Returns whether a configuration at least as good was visited. If not, remembers this one."""
         before = self._least.get(key)
         if before is None:

@@ -11,8 +11,8 @@ from faultlab.checker.search.zones import NO_VALUE, Access, zones_have_order
 from faultlab.checker.values import freeze
 from faultlab.history.operations import Operation
 
-_MOST_PENDING = 10
-_LONG = 1_000
+_MAX_PENDING = 10
+_MIN_ACCESSES_FOR_ZONES_FIRST = 1_000
 """The length from which zones are tried first, since backtracking grows with the number of unknown writes."""
 
 _Choice = tuple[int, tuple[Access, ...], Hashable, int]
@@ -26,19 +26,19 @@ def register_has_order(operations: Sequence[Operation]) -> bool:
 
     They must be sorted by start time, and no start time may equal an end time.
     """
-    accesses = accesses_of(operations)
+    accesses = to_accesses(operations)
     return accesses is not None and accesses_have_order(accesses)
 
 
 def accesses_have_order(accesses: Sequence[Access]) -> bool:
     """Returns True only if a register's accesses, sorted by start, are linearizable. False proves nothing."""
-    if len(accesses) < _LONG:
+    if len(accesses) < _MIN_ACCESSES_FOR_ZONES_FIRST:
         return walk_finds_order(accesses) or bool(zones_have_order(accesses))
     verdict = zones_have_order(accesses)
     return walk_finds_order(accesses) if verdict is None else verdict
 
 
-def accesses_of(operations: Sequence[Operation]) -> list[Access] | None:
+def to_accesses(operations: Sequence[Operation]) -> list[Access] | None:
     """Converts operations to accesses; None if one of the operations is not a register's."""
     accesses: list[Access] = []
     for op in operations:
@@ -69,7 +69,7 @@ def walk_finds_order(accesses: Sequence[Access]) -> bool:
 
     It applies the accesses in the order of time, with a bounded amount of backtracking where they overlap.
     """
-    certain, unknown = _by_outcome(accesses)
+    certain, unknown = _split_by_outcome(accesses)
     count, starts = len(certain), [*[access[0] for access in certain], inf]
     stack: list[_Choice] = [(0, (), None, 0)]
     seen: set[_Choice] = set()
@@ -93,21 +93,21 @@ def walk_finds_order(accesses: Sequence[Access]) -> bool:
                 return True
             horizon = inf
         # All that start before the first pending access ends may come next.
-        while starts[position] < horizon and len(pending) <= _MOST_PENDING:
+        while starts[position] < horizon and len(pending) <= _MAX_PENDING:
             pending += (certain[position],)
             horizon = min(horizon, certain[position][1])
             position += 1
-        if len(pending) > _MOST_PENDING:
+        if len(pending) > _MAX_PENDING:
             return False
         budget -= 1 + position - first
         choice = (position, pending, state, used)
         if choice not in seen:
             seen.add(choice)
-            stack += _choices(choice, horizon, unknown)
+            stack += _next_choices(choice, horizon, unknown)
     return False
 
 
-def _by_outcome(accesses: Sequence[Access]) -> tuple[list[Access], _Unknown]:
+def _split_by_outcome(accesses: Sequence[Access]) -> tuple[list[Access], _Unknown]:
     """Returns the accesses that certainly happened, and the writes that may have."""
     certain = [access for access in accesses if access[1] is not inf]
     unknown: _Unknown = {}
@@ -116,7 +116,7 @@ def _by_outcome(accesses: Sequence[Access]) -> tuple[list[Access], _Unknown]:
     return certain, unknown
 
 
-def _choices(choice: _Choice, horizon: float, unknown: _Unknown) -> list[_Choice]:
+def _next_choices(choice: _Choice, horizon: float, unknown: _Unknown) -> list[_Choice]:
     """Returns the possible next steps, the most promising last.
 
     `horizon` is the first end of a pending access.

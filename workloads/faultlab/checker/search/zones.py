@@ -68,10 +68,10 @@ def zones_have_order(accesses: Sequence[Access]) -> bool | None:
             value = successors.get(value, NO_VALUE)
         zones.append((returned + called, returned, called))
     # A value on no chain is part of a cycle, or came from one of two swaps of the same value.
-    return not pending and _respect_time(sorted(zones))
+    return not pending and _respects_real_time(sorted(zones))
 
 
-def _respect_time(zones: Sequence[tuple[float, float, float]]) -> bool:
+def _respects_real_time(zones: Sequence[tuple[float, float, float]]) -> bool:
     """Returns whether no zone, in this order, returned before an earlier one was last invoked."""
     latest = -inf
     for _, returned, called in zones:

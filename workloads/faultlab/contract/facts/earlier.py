@@ -35,13 +35,13 @@ def with_earlier_facts(event: _Event) -> _Event:
 
 def _parse(event_type: str, detail: str | None, message: str) -> dict[str, Any] | None:
     if event_type in sharding.Notice.EVENTS:
-        return _notice(event_type, detail, message).as_json()
+        return _parse_notice(event_type, detail, message).as_json()
     if detail is None:
         return None
     if event_type == "Decided":
-        return _decision(detail, message).as_json()
+        return _parse_decision(detail, message).as_json()
     if event_type == "LieProven":
-        return _proven_lie(detail, message).as_json()
+        return _parse_proven_lie(detail, message).as_json()
     if event_type in _FROM_DETAIL:
         return _FROM_DETAIL[event_type](detail).as_json()
     if detail.startswith("{"):
@@ -50,34 +50,34 @@ def _parse(event_type: str, detail: str | None, message: str) -> dict[str, Any] 
     return None
 
 
-def _decision(value: str, message: str) -> byzantine.Decision:
+def _parse_decision(value: str, message: str) -> byzantine.Decision:
     _, found, signers = message.rpartition(" on the commits of ")
     return byzantine.Decision(value, tuple(signers.split(", ")) if found else ())
 
 
-def _proven_lie(detail: str, message: str) -> byzantine.ProvenLie:
+def _parse_proven_lie(detail: str, message: str) -> byzantine.ProvenLie:
     """Parses a message ending in `: it signed KIND(view 0, 'a', by LIAR) and KIND(view 0, 'b', by LIAR)`."""
     liar, lie = detail.split(" ")
     *signed, _ = message.partition(": it signed ")[2].split(f", by {liar})")
     return byzantine.ProvenLie(liar, lie, tuple(f"{text.removeprefix(' and ')})" for text in signed))
 
 
-def _two_holders(detail: str) -> locks.TwoHolders:
+def _parse_two_holders(detail: str) -> locks.TwoHolders:
     lock, entered, inside = detail.split(" ")
     return locks.TwoHolders(lock, entered, inside)
 
 
-def _late_write(detail: str) -> locks.LateWrite:
+def _parse_late_write(detail: str) -> locks.LateWrite:
     lock, writer, latest, outcome = detail.split(" ")
     return locks.LateWrite(lock, writer, latest, accepted=outcome == "accepted")
 
 
-def _evidence(detail: str) -> locks.GuardEvidence:
+def _parse_evidence(detail: str) -> locks.GuardEvidence:
     old = msgspec.json.decode(detail, type=Evidence)
     is_overlap = old.about.count(" ") == 2
     return locks.GuardEvidence(
-        overlap=_two_holders(old.about) if is_overlap else None,
-        late_write=None if is_overlap else _late_write(old.about),
+        overlap=_parse_two_holders(old.about) if is_overlap else None,
+        late_write=None if is_overlap else _parse_late_write(old.about),
         lease_left_ms=old.lease_left_ms,
         before=old.before,
         after=old.after,
@@ -85,11 +85,11 @@ def _evidence(detail: str) -> locks.GuardEvidence:
     )
 
 
-def _group_led(detail: str) -> sharding.GroupLed:
+def _parse_group_led(detail: str) -> sharding.GroupLed:
     return sharding.GroupLed(int(detail.removeprefix("group ")))
 
 
-def _notice(event_type: str, detail: str | None, message: str) -> sharding.Notice:
+def _parse_notice(event_type: str, detail: str | None, message: str) -> sharding.Notice:
     """Parses a message of the form `NODE decides: ...`, `NODE says that ...` or `NODE begins ...`."""
     description = message.partition(" ")[2].removeprefix("decides: ").removeprefix("says that ")
     shard = re.search(r"\bshard (\d+)\b", description)
@@ -103,22 +103,22 @@ def _notice(event_type: str, detail: str | None, message: str) -> sharding.Notic
         return sharding.MoveNotice(detail or "move", **named | {"node": None})
     if event_type in sharding.HotSpotNotice.EVENTS:
         return sharding.HotSpotNotice(detail or "", **named)
-    return sharding.CureNotice(detail, **named)
+    return sharding.MitigationNotice(detail, **named)
 
 
-def _sample(detail: str) -> common.StatusSample:
+def _parse_sample(detail: str) -> common.StatusSample:
     return common.StatusSample(msgspec.json.decode(detail, type=dict[str, float]))
 
 
-def _repairs(detail: str) -> stores.Repairs:
+def _parse_repairs(detail: str) -> stores.Repairs:
     return stores.Repairs(msgspec.json.decode(detail, type=dict[str, int]))
 
 
-def _conflicts(detail: str) -> stores.Conflicts:
+def _parse_conflicts(detail: str) -> stores.Conflicts:
     return stores.Conflicts(msgspec.json.decode(detail, type=tuple[stores.ConflictingWrite, ...]))
 
 
-def _fencing(detail: str) -> stores.Fencing:
+def _parse_fencing(detail: str) -> stores.Fencing:
     return stores.Fencing(tuple(detail.split(", ")))
 
 
@@ -126,20 +126,20 @@ _FROM_DETAIL: Final[dict[str, Callable[[str], Facts]]] = {
     "ElectionStarted": common.Campaign,
     "LeaderElected": common.ShardElection,
     "ShardTakenOver": common.ShardElection,
-    "StatusSampled": _sample,
+    "StatusSampled": _parse_sample,
     "ValueChosen": common.ChosenValue,
     "Accepted": byzantine.Acceptance,
     "Lies": byzantine.Lying,
     "Suspects": byzantine.Suspicion,
-    "Overlap": _two_holders,
-    "OverlapEnded": _two_holders,
-    "StaleWrite": _late_write,
-    "Evidence": _evidence,
-    "ShardLed": _group_led,
+    "Overlap": _parse_two_holders,
+    "OverlapEnded": _parse_two_holders,
+    "StaleWrite": _parse_late_write,
+    "Evidence": _parse_evidence,
+    "ShardLed": _parse_group_led,
     "NodeReplaced": sharding.Replacement,
-    "Repairs": _repairs,
-    "Conflicts": _conflicts,
-    "FencingRequested": _fencing,
-    "Fenced": _fencing,
+    "Repairs": _parse_repairs,
+    "Conflicts": _parse_conflicts,
+    "FencingRequested": _parse_fencing,
+    "Fenced": _parse_fencing,
     "DataReplaced": stores.DataReplaced,
 }

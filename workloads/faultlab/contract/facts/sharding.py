@@ -6,7 +6,7 @@ from faultlab.contract.facts import Facts
 
 _MOVES: Final = ("MoveBegun", "MoveDone", "MoveCancelled")
 _HOT_SPOTS: Final = ("HotSpotFound", "HotSpotGone")
-_CURES: Final = ("CureApplied", "CureEnded", "CureRefused")
+_MITIGATIONS: Final = ("CureApplied", "CureEnded", "CureRefused")
 
 
 class GroupLed(Facts, frozen=True):
@@ -27,7 +27,7 @@ class Handover(Facts, frozen=True):
     """The start and end of each range, in hex; an end of None is unbounded."""
 
 
-class LoadPicture(Facts, frozen=True):
+class LoadSample(Facts, frozen=True):
     """One second's load, in operations a second."""
 
     EVENTS = ("LoadSeen",)
@@ -42,7 +42,7 @@ class Notice(Facts, frozen=True, kw_only=True):
     more.
     """
 
-    EVENTS: ClassVar[tuple[str, ...]] = (*_MOVES, *_HOT_SPOTS, *_CURES)
+    EVENTS: ClassVar[tuple[str, ...]] = (*_MOVES, *_HOT_SPOTS, *_MITIGATIONS)
     description: str = ""
     """What happened and why, for display, without the node that reports it."""
     shard: int | None = None
@@ -67,10 +67,10 @@ class HotSpotNotice(Notice, frozen=True):
     """The hot spot, for display: `demo-1`, `shard 3`, `key user:7`."""
 
 
-class CureNotice(Notice, frozen=True):
+class MitigationNotice(Notice, frozen=True):
     """What the mitigator does about a hot spot, or would do."""
 
-    EVENTS = _CURES
+    EVENTS = _MITIGATIONS
     cure: str | None = None
     """The mitigation; None if no allowed mitigation applies."""
 

@@ -5,7 +5,7 @@ import msgspec
 from faultlab.contract.facts import Facts
 
 
-class Doubt(Facts, frozen=True):
+class InDoubt(Facts, frozen=True):
     """A participant of two-phase commit has voted yes, and has heard no decision for a while."""
 
     EVENTS = ("InDoubt", "StillPrepared")

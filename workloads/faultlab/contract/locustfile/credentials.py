@@ -15,7 +15,7 @@ _NAMES: Final = (
     "credentials", "credentials.json",
 )  # fmt: skip
 _NAME: Final = re.compile("|".join(map(translate, _NAMES)))
-_TELLING_NAME: Final = re.compile(
+_SUSPICIOUS_NAME: Final = re.compile(
     r"credential|creds|passw|secret|token|cookie|(api|access|private)[-_.]?key", re.IGNORECASE
 )
 
@@ -58,14 +58,14 @@ def has_credential_name(name: str) -> bool:
     return _NAME.match(name.lower()) is not None
 
 
-def has_telling_name(name: str) -> bool:
+def has_suspicious_name(name: str) -> bool:
     """Whether the name has a word such as `password`. A load's own test data often has one too."""
-    return _TELLING_NAME.search(name) is not None
+    return _SUSPICIOUS_NAME.search(name) is not None
 
 
-def holds_a_credential(name: str, content: bytes) -> bool:
+def contains_credential(name: str, content: bytes) -> bool:
     """Whether the content has a private key, or is in the format of a known credential."""
-    text = _ascii(content)
+    text = _to_ascii(content)
     if any(re.search(key, text) for key in _KEYS):
         return True
     if name.endswith(".py"):
@@ -77,11 +77,11 @@ def _matches_all(patterns: tuple[bytes, ...], text: bytes) -> bool:
     return all(re.search(pattern, text) for pattern in patterns)
 
 
-def holds_a_login(content: bytes) -> bool:
+def contains_login(content: bytes) -> bool:
     """Whether the content has a URL with a password. A load's own configuration may have one too."""
-    return re.search(_LOGIN_IN_URL, _ascii(content)) is not None
+    return re.search(_LOGIN_IN_URL, _to_ascii(content)) is not None
 
 
-def _ascii(content: bytes) -> bytes:
+def _to_ascii(content: bytes) -> bytes:
     """Removes zero bytes and the byte order mark, so that ASCII in UTF-16 or UTF-32 reads as plain ASCII."""
     return content.replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xff\xfe")

@@ -13,16 +13,16 @@ from typing import Final
 
 import msgspec
 
-MOST_FILES: Final = 1000
-MOST_SENT_BYTES: Final = 768 * 1024
+MAX_FILES: Final = 1000
+MAX_SENT_BYTES: Final = 768 * 1024
 """The limit on the files' size in the manifest.
 
 The load's ConfigMap holds 1 MiB, and an object in etcd 1.5 MiB.
 """
-MOST_UNPACKED_BYTES: Final = 32 * 1024**2
-LONGEST_PATH: Final = 255
+MAX_UNPACKED_BYTES: Final = 32 * 1024**2
+MAX_PATH_BYTES: Final = 255
 LIMITS: Final = (
-    f"{MOST_FILES:,} files, {MOST_SENT_BYTES // 1024} KiB packed and {MOST_UNPACKED_BYTES // 1024**2} MiB "
+    f"{MAX_FILES:,} files, {MAX_SENT_BYTES // 1024} KiB packed and {MAX_UNPACKED_BYTES // 1024**2} MiB "
     "unpacked"
 )
 
@@ -42,7 +42,7 @@ class Files(msgspec.Struct, frozen=True):
         """Checks all that needs no unpacking. Raises BadFiles."""
         entries = [*self.text.items(), *self.packed.items()]
         sizes = {path: sent_bytes(path, content) for path, content in entries}
-        if len(sizes) > MOST_FILES or sum(sizes.values()) > MOST_SENT_BYTES:
+        if len(sizes) > MAX_FILES or sum(sizes.values()) > MAX_SENT_BYTES:
             largest = ", ".join(sorted(sizes, key=sizes.__getitem__, reverse=True)[:3])
             raise BadFiles(f"a load may have {LIMITS}: leave some out; the largest are {largest}")
         for path in sizes:
@@ -56,7 +56,7 @@ class Files(msgspec.Struct, frozen=True):
     def unpacked(self) -> Iterator[tuple[str, bytes]]:
         """Yields each path with its content. Raises BadFiles."""
         self.check()
-        room = MOST_UNPACKED_BYTES
+        room = MAX_UNPACKED_BYTES
         for path, text in self.text.items():
             content = text.encode()
             room -= len(content)
@@ -70,10 +70,10 @@ class Files(msgspec.Struct, frozen=True):
 def check_path(path: str) -> None:
     """Raises BadFiles unless the path stays within the load's folder."""
     is_inside = all(name not in ("", ".", "..") for name in path.split("/"))
-    if not is_inside or not path.isprintable() or len(path.encode()) > LONGEST_PATH:
+    if not is_inside or not path.isprintable() or len(path.encode()) > MAX_PATH_BYTES:
         raise BadFiles(
-            f"{path[:LONGEST_PATH]!r} is not a path within the load's folder: write one such as "
-            f"data/users.csv, of up to {LONGEST_PATH} bytes"
+            f"{path[:MAX_PATH_BYTES]!r} is not a path within the load's folder: write one such as "
+            f"data/users.csv, of up to {MAX_PATH_BYTES} bytes"
         )
 
 

@@ -12,10 +12,10 @@ import msgspec
 
 from faultlab.contract.locustfile.files import BadFiles, pack, unpack
 
-MOST_NAMES: Final = 5000
-MOST_PACKED_BYTES: Final = 48 * 1024
-MOST_UNPACKED_BYTES: Final = 4 * 1024**2
-_MOST_ADDED: Final = 3
+MAX_NAMES: Final = 5000
+MAX_PACKED_BYTES: Final = 48 * 1024
+MAX_UNPACKED_BYTES: Final = 4 * 1024**2
+_MAX_MISSES_IN_MESSAGE: Final = 3
 
 
 class Reason(StrEnum):
@@ -38,7 +38,7 @@ class Reason(StrEnum):
     BAD_NAME = "badName"
 
 
-REASON_WORDS: Final = {
+REASON_PHRASES: Final = {
     Reason.UNNAMED: "is not named in the code",
     Reason.CREDENTIAL: "may hold secrets",
     Reason.SUSPECT: "may hold secrets",
@@ -81,7 +81,7 @@ class LeftBehind(msgspec.Struct, frozen=True, rename="camel"):
 def read_left_behind(text: str) -> LeftBehind:
     """Reads the text of `locustfile.leftBehind`. Raises BadFiles."""
     try:
-        return msgspec.json.decode(unpack("leftBehind", text, MOST_UNPACKED_BYTES), type=LeftBehind)
+        return msgspec.json.decode(unpack("leftBehind", text, MAX_UNPACKED_BYTES), type=LeftBehind)
     except (BadFiles, msgspec.DecodeError, UnicodeDecodeError) as error:
         raise BadFiles("leftBehind is not what `faultlab run --locustfile` writes: leave it out") from error
 
@@ -117,7 +117,7 @@ class Miss(msgspec.Struct, frozen=True, rename="camel"):
 def describe_miss(miss: Miss) -> str:
     """Returns a sentence that names the line, the files, and the options to add."""
     what = f"{miss.file}, line {miss.line} {_VERBS[miss.access]} {miss.asked}"
-    why = REASON_WORDS[miss.reason]
+    why = REASON_PHRASES[miss.reason]
     if miss.reason is Reason.ABSOLUTE:
         missed = "which is on your machine and not in the pod"
     elif miss.count > 1:
@@ -134,6 +134,6 @@ def describe_miss(miss: Miss) -> str:
     return "".join(letter if letter.isprintable() else " " for letter in sentence)
 
 
-def with_misses(problem: str, misses: Sequence[Miss]) -> str:
+def append_misses(problem: str, misses: Sequence[Miss]) -> str:
     """Appends the first misses to the reason why a load has failed, since they may be its cause."""
-    return "; ".join([problem, *map(describe_miss, misses[:_MOST_ADDED])])
+    return "; ".join([problem, *map(describe_miss, misses[:_MAX_MISSES_IN_MESSAGE])])

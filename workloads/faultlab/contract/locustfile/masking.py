@@ -8,8 +8,8 @@ from contextlib import suppress
 from pathlib import PurePosixPath
 from typing import Final
 
-from faultlab.contract.locustfile.credentials import has_credential_name, holds_a_credential
-from faultlab.contract.locustfile.secret_literals import secret_literals
+from faultlab.contract.locustfile.credentials import contains_credential, has_credential_name
+from faultlab.contract.locustfile.secret_literals import find_secret_literals
 from faultlab.contract.locustfile.settings import CONFIG_FILES, BadSettings, read_settings
 from faultlab.contract.locustfile.variables import INDEX_VARIABLE
 from faultlab.masking import PLACEHOLDER, Masker, Syntax
@@ -31,9 +31,9 @@ HOW_TO_SUPPLY: Final = (
     "--locustfile FILE. The load can also take a variable, a setting or the index's URL from a Secret with "
     "the label faultlab.dev/load=enabled: use --secret NAME, or load.locustfile.secrets"
 )
-_MOST_FIELDS_NAMED: Final = 200
-_MOST_FILES_NAMED: Final = 20
-_FILES: Final = (
+_MAX_FIELDS_NAMED: Final = 200
+_MAX_FILES_NAMED: Final = 20
+_FILE_FIELD_PREFIXES: Final = (
     "load.locustfile.files.",
     "load.locustfile.packedFiles.",
     "load.client.files.",
@@ -47,7 +47,7 @@ _DEFAULT: Final = re.compile(r"""(default\s?=\s?(["']))(.*?)(\2)""")
 _ONE_WORD: Final = re.compile(r"\s*+\S{1,8192}+\s*+")
 _COMMENTS: Final = re.compile(r"\ufeff?(?:#.*+\n|\r?\n){0,100}")
 _HEADINGS: Final = re.compile(r"\ufeff?#? ?[\w-]++(?:[,;\t|][\w-]++){1,100}\r?")
-_PIECE: Final = re.compile(r".{1,262144}+[^\n]{0,262144}+", re.S)
+_CHUNK: Final = re.compile(r".{1,262144}+[^\n]{0,262144}+", re.S)
 """Splits a text into chunks: one search holds Python's global lock, and the operator has leases to renew
 meanwhile.
 """
@@ -58,11 +58,11 @@ def describe_placeholders(fields: Sequence[str]) -> str:
     if not fields:
         return ""
     # One option supplies all files, but each other field needs its own.
-    files = [field for field in fields if field.startswith(_FILES)]
-    others = [field for field in fields if not field.startswith(_FILES)]
+    files = [field for field in fields if field.startswith(_FILE_FIELD_PREFIXES)]
+    others = [field for field in fields if not field.startswith(_FILE_FIELD_PREFIXES)]
     lists = (
-        _listed(others, _MOST_FIELDS_NAMED, "fields"),
-        _listed(files, _MOST_FILES_NAMED, "of the load's files"),
+        _format_fields(others, _MAX_FIELDS_NAMED, "fields"),
+        _format_fields(files, _MAX_FILES_NAMED, "of the load's files"),
     )
     named = ", ".join(filter(None, lists))
     advice = HOW_TO_SUPPLY
@@ -73,9 +73,9 @@ def describe_placeholders(fields: Sequence[str]) -> str:
     return f"the manifest has {PLACEHOLDER} in place of a secret, in {named}. {advice}"
 
 
-def _listed(fields: Sequence[str], most: int, noun: str) -> str:
-    return ", ".join(fields[:most]) + (
-        f" and {len(fields) - most:,} more {noun}" if len(fields) > most else ""
+def _format_fields(fields: Sequence[str], limit: int, noun: str) -> str:
+    return ", ".join(fields[:limit]) + (
+        f" and {len(fields) - limit:,} more {noun}" if len(fields) > limit else ""
     )
 
 
@@ -89,7 +89,7 @@ def variable_for(field: str) -> str | None:
     return {"env": name, "indexUrl": INDEX_VARIABLE}.get(section)
 
 
-def secret_options(sources: Iterable[str]) -> set[str] | None:
+def find_secret_options(sources: Iterable[str]) -> set[str] | None:
     """Returns the options and variables that this Python code declares with `is_secret=True`.
 
     Returns None if the code computes such a name, which only running it would reveal.
@@ -114,12 +114,12 @@ def mask_source(masker: Masker, source: str) -> str:
         return _DEFAULT.sub(lambda match: match[1] + masker.hide(match[3]) + match[4], call[0], count=1)
 
     in_file = masker.for_a_file()
-    return _mask_literals(in_file, _in_pieces(in_file, _ARGUMENT.sub(without_default, source), "python"))
+    return _mask_literals(in_file, _mask_in_chunks(in_file, _ARGUMENT.sub(without_default, source), "python"))
 
 
 def _mask_literals(masker: Masker, source: str) -> str:
     body = source.removeprefix("\ufeff")
-    spans = secret_literals(masker, body)
+    spans = find_secret_literals(masker, body)
     if not spans:
         return source
     code, parts, copied_until = body.encode(), [source.removesuffix(body)], 0
@@ -143,7 +143,7 @@ def mask_file(masker: Masker, path: str, content: bytes) -> bytes:
         masked = mask_source(masker, text)
     else:
         masked = _mask_data(masker, name, text, content)
-        is_credential = has_credential_name(name) or holds_a_credential(name, content)
+        is_credential = has_credential_name(name) or contains_credential(name, content)
         if _ONE_WORD.fullmatch(text) and (is_credential or masker.is_secret(name.partition(".")[0])):
             return masker.for_a_file().hide(text).encode(errors="replace")
         if is_credential:
@@ -161,7 +161,7 @@ def _mask_data(masker: Masker, name: str, text: str, content: bytes) -> str:
     if is_table or (name.endswith((".txt", ".dat")) and _HEADINGS.fullmatch(text[start:].partition("\n")[0])):
         with suppress(csv.Error):
             text = text[:start] + _mask_columns(masker, text[start:])
-    return _in_pieces(masker, text, "text" if is_table else "config")
+    return _mask_in_chunks(masker, text, "text" if is_table else "config")
 
 
 def _start_of_table(masker: Masker, text: str) -> int:
@@ -196,5 +196,5 @@ def _mask_row(masker: Masker, row: list[str], secret: list[bool]) -> Iterator[st
         yield masker.hide(cell) if column < len(secret) and secret[column] else cell
 
 
-def _in_pieces(masker: Masker, text: str, syntax: Syntax) -> str:
-    return "".join(masker.mask(chunk[0], syntax) for chunk in _PIECE.finditer(text))
+def _mask_in_chunks(masker: Masker, text: str, syntax: Syntax) -> str:
+    return "".join(masker.mask(chunk[0], syntax) for chunk in _CHUNK.finditer(text))

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from itertools import accumulate
 from typing import Final
 
-from faultlab.masking import Masker, Span, is_about_a_secret
+from faultlab.masking import Masker, Span, is_secret_metadata_name
 
-LONGEST_SOURCE: Final = 262_144
+MAX_SOURCE_LENGTH: Final = 262_144
 """The limit in characters.
 
 Parsing holds Python's global lock, and the operator has leases to renew meanwhile.
@@ -18,19 +18,19 @@ _WRAPPERS: Final = frozenset({"Field", "SecretBytes", "SecretStr", "cycle", "deq
 """Calls whose result holds their first argument."""
 
 
-def secret_literals(masker: Masker, source: str) -> list[Span]:
+def find_secret_literals(masker: Masker, source: str) -> list[Span]:
     """Returns the spans of the secret strings in the source as UTF-8, without their quotes.
 
     It finds none in code that is too long or does not parse.
     """
-    if len(source) > LONGEST_SOURCE:
+    if len(source) > MAX_SOURCE_LENGTH:
         return []
     try:
         code = source.encode()
         literals: list[ast.Constant] = []
         for node in ast.walk(ast.parse(source)):
-            for value in _secrets(masker, node):
-                literals += _strings(value)
+            for value in _iter_secret_expressions(masker, node):
+                literals += _iter_string_literals(value)
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         return []
     line_starts = [0, *accumulate(map(len, code.splitlines(keepends=True)))]
@@ -45,7 +45,7 @@ def secret_literals(masker: Masker, source: str) -> list[Span]:
     return sorted(spans)
 
 
-def _secrets(masker: Masker, node: ast.AST) -> Iterator[ast.expr]:
+def _iter_secret_expressions(masker: Masker, node: ast.AST) -> Iterator[ast.expr]:
     """Yields the expressions that this statement or call treats as secrets."""
     if isinstance(node, ast.Call) and _name_of(node.func) in _LOGINS:
         yield from node.args[1:2]
@@ -60,7 +60,7 @@ def _secrets(masker: Masker, node: ast.AST) -> Iterator[ast.expr]:
                     yield value
 
 
-def _strings(node: ast.expr) -> Iterator[ast.Constant]:
+def _iter_string_literals(node: ast.expr) -> Iterator[ast.Constant]:
     """Yields the literals that may become the expression's value or a part of it."""
     parts: list[ast.expr] = []
     if isinstance(node, ast.Constant) and isinstance(node.value, str | bytes):
@@ -78,12 +78,12 @@ def _strings(node: ast.expr) -> Iterator[ast.Constant]:
     elif isinstance(node, ast.Call) and _name_of(node.func) in _WRAPPERS:
         parts = [*node.args[:1], *(keyword.value for keyword in node.keywords if keyword.arg == "default")]
     for part in parts:
-        yield from _strings(part)
+        yield from _iter_string_literals(part)
 
 
 def _is_ordinary(key: ast.expr | None) -> bool:
     """Whether this key among credentials is that of a user, an address or the like."""
-    return isinstance(key, ast.Constant) and is_about_a_secret(str(key.value))
+    return isinstance(key, ast.Constant) and is_secret_metadata_name(str(key.value))
 
 
 def _name_of(node: ast.expr) -> str:

@@ -11,7 +11,7 @@ from typing import Final
 
 CONFIG_FILES: Final = ("locust.conf", "pyproject.toml")
 """What Locust reads in its working directory. The later one wins."""
-LARGEST_CONFIG_BYTES: Final = 1024**2
+MAX_CONFIG_BYTES: Final = 1024**2
 HOST_VARIABLE: Final = "LOCUST_HOST"
 
 _WITH_A_VARIABLE: Final = (
@@ -63,19 +63,19 @@ def read_settings(file_name: str, content: bytes) -> dict[str, str]:
 
     A list is returned as text in brackets, as in locust.conf.
     """
-    if len(content) > LARGEST_CONFIG_BYTES:
-        raise BadSettings(f"{file_name} is larger than {LARGEST_CONFIG_BYTES // 1024**2} MiB")
+    if len(content) > MAX_CONFIG_BYTES:
+        raise BadSettings(f"{file_name} is larger than {MAX_CONFIG_BYTES // 1024**2} MiB")
     # Editors on Windows write these, and Locust reads its local code page there.
     encoding = "utf-16" if content.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"
     text = content.decode(encoding, errors="replace")
-    settings = _of_toml(file_name, text) if file_name.endswith(".toml") else _of_conf(file_name, text)
+    settings = _parse_toml(file_name, text) if file_name.endswith(".toml") else _parse_conf(file_name, text)
     for name, value in settings.items():
         if "\ufffd" in name + value or "\0" in name + value:
             raise BadSettings(f"{file_name}: the setting {name!r} is not UTF-8: save the file as UTF-8")
     return {name.removeprefix("--"): value for name, value in settings.items()}
 
 
-def _of_conf(file_name: str, text: str) -> dict[str, str]:
+def _parse_conf(file_name: str, text: str) -> dict[str, str]:
     settings: dict[str, str] = {}
     for number, line in enumerate(map(str.strip, text.splitlines()), 1):
         if not line or line.startswith(("#", ";", "[", "---")):
@@ -87,7 +87,7 @@ def _of_conf(file_name: str, text: str) -> dict[str, str]:
     return settings
 
 
-def _of_toml(file_name: str, text: str) -> dict[str, str]:
+def _parse_toml(file_name: str, text: str) -> dict[str, str]:
     if "locust" not in text:
         return {}  # Whatever else may be wrong with a project's file is not the load's concern.
     try:
@@ -103,7 +103,7 @@ def _of_toml(file_name: str, text: str) -> dict[str, str]:
     }
 
 
-def describe_set_aside(names: Iterable[str]) -> str:
+def describe_ignored_settings(names: Iterable[str]) -> str:
     """Says that these settings and variables have no effect, and what applies instead."""
     phrases: list[str] = []
     for name in names:

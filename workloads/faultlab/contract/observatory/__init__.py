@@ -31,7 +31,7 @@ from typing import Any, Literal, TypeAlias, TypeVar
 import msgspec
 
 from faultlab.contract.clocks import Stamp
-from faultlab.contract.lesson import Lesson
+from faultlab.contract.lesson import Summary
 from faultlab.contract.load import LoadPhase
 from faultlab.contract.member import Weight
 from faultlab.contract.observatory.actions import Action as Action
@@ -52,13 +52,13 @@ TICK_MS = 250
 """How much time one `Tick` covers."""
 
 
-def page_token(agent_key: str) -> str:
+def derive_page_token(agent_key: str) -> str:
     """Derives the page's token from the key in the Secret `faultlab-agent`. The token is not stored and does
     not reveal the key. Anyone who can read the Secret can already do more than the page."""
     return hmac.new(agent_key.encode(), b"the lab's page", hashlib.sha256).hexdigest()[:32]
 
 
-def always(default: T) -> T:
+def serialized_default(default: T) -> T:
     """Returns a field default that is serialized even so, so that readers need not know the initial phase."""
     field: T = msgspec.field(default_factory=lambda: default)
     return field
@@ -116,7 +116,7 @@ class Load(Document, frozen=True, tag="load", tag_field="type"):
     """The system's id."""
     pods: tuple[str, ...] = ()
     """Where they run: the names that represent clients in `Edge`."""
-    phase: LoadPhase = always("starting")
+    phase: LoadPhase = serialized_default("starting")
     users: int = 0
     offered_per_second: float | None = None
     """None for a closed loop."""
@@ -129,7 +129,7 @@ class Edge(Document, frozen=True):
 
     source: str
     target: str
-    state: Literal["cut", "slow"] = always("cut")
+    state: Literal["cut", "slow"] = serialized_default("cut")
 
 
 class Bundle(Document, frozen=True):
@@ -137,7 +137,7 @@ class Bundle(Document, frozen=True):
 
     sources: tuple[str, ...]
     targets: tuple[str, ...]
-    state: Literal["cut", "slow"] = always("cut")
+    state: Literal["cut", "slow"] = serialized_default("cut")
 
 
 class Onset(Document, frozen=True):
@@ -157,7 +157,7 @@ class Fault(Document, frozen=True, tag="fault", tag_field="type"):
     at_ms: int
     id: str
     kind: str
-    phase: FaultPhase = always("waiting")
+    phase: FaultPhase = serialized_default("waiting")
     does: str = ""
     """A description of the effect: `cuts demo-0 | demo-1,demo-2 (isolate)`."""
     system: str | None = None
@@ -222,7 +222,7 @@ class Run(Document, frozen=True, tag="run", tag_field="type"):
     namespace: str
     name: str
     title: str = ""
-    phase: Phase = always("Pending")
+    phase: Phase = serialized_default("Pending")
     phases: tuple[PhaseSpan, ...] = ()
     began_ms: int | None = None
     ended_ms: int | None = None
@@ -249,7 +249,7 @@ class Run(Document, frozen=True, tag="run", tag_field="type"):
     intended: dict[str, str] = msgspec.field(default_factory=dict)
     """A description of each of `expects` and `checks` that is an anomaly which the scenario is meant to show.
     """
-    lesson: Lesson | None = None
+    lesson: Summary | None = None
     """The summary at the top of the verdict. In a live run, it arrives shortly after `verdict`."""
     tiles: tuple[Tile, ...] = ()
     """The summary's figures."""
@@ -413,7 +413,7 @@ class Mark(Document, frozen=True, tag="mark", tag_field="type"):
     at_ms: int
     event: str
     message: str
-    weight: Weight = always("news")
+    weight: Weight = serialized_default("news")
     of: str | None = None
     """The id of the system, load or run that it is about."""
     member: str | None = None

@@ -23,12 +23,12 @@ The directory's leader emits the others:
 - `LoadSeen`: once a second, one column of the heat map.
 """
 
-from faultlab.contract.facts.sharding import Handover, LoadPicture
+from faultlab.contract.facts.sharding import Handover, LoadSample
 from faultlab.contract.sharding.config import (
-    Cure,
     HashFunction,
     HotSpotKind,
     Mitigation,
+    MitigationKind,
     MitigatorMode,
     MoveOrder,
     MoveReply,
@@ -49,14 +49,14 @@ from faultlab.contract.sharding.status import (
 )
 
 __all__ = [
-    "Cure",
     "DecisionStatus",
     "Handover",
     "HashFunction",
     "HotSpotKind",
     "KeyLoad",
-    "LoadPicture",
+    "LoadSample",
     "Mitigation",
+    "MitigationKind",
     "MitigatorMode",
     "MoveOrder",
     "MoveReply",

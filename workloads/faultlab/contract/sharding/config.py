@@ -8,7 +8,7 @@ from faultlab.contract.member import PeerAddress
 
 PartitioningType: TypeAlias = Literal["range", "hash", "consistentHash", "directory"]
 HashFunction: TypeAlias = Literal["crc16", "crc32", "blake2b"]
-Cure: TypeAlias = Literal["move", "split", "subShard", "cache", "readReplicas", "scatter"]
+MitigationKind: TypeAlias = Literal["move", "split", "subShard", "cache", "readReplicas", "scatter"]
 MitigatorMode: TypeAlias = Literal["off", "observe", "act"]
 HotSpotKind: TypeAlias = Literal["node", "range", "key", "frontier"]
 """The hot spot: a whole node, a key range, one key, or the end of the key space where new keys land."""
@@ -31,7 +31,7 @@ class Mitigation(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
 
     mode: MitigatorMode = "off"
     """`observe` only reports what the mitigator would do."""
-    allow: tuple[Cure, ...] = ("move", "split", "cache", "readReplicas")
+    allow: tuple[MitigationKind, ...] = ("move", "split", "cache", "readReplicas")
     hot_at: float = 1.25
     """A node is hot at this multiple of the mean load."""
     cool_at: float = 1.1

@@ -5,7 +5,7 @@ from typing import Literal
 import msgspec
 
 from faultlab.contract.member import MemberStatus
-from faultlab.contract.sharding.config import Cure
+from faultlab.contract.sharding.config import MitigationKind
 
 
 class KeyLoad(msgspec.Struct, frozen=True, rename="camel"):
@@ -64,7 +64,7 @@ class DecisionStatus(msgspec.Struct, frozen=True, rename="camel"):
 
     at: str
     """RFC 3339, UTC."""
-    cure: Cure | None
+    cure: MitigationKind | None
     """The mitigation; None if no allowed mitigation applies."""
     what: str
     """The decision in one sentence, with the reason."""

@@ -123,7 +123,7 @@ def _draw(student: Student, failure: _Failure) -> Result:
         )
     return Result(
         outcome="disaster",
-        message=disaster.what,
+        message=disaster.description,
         invariant=disaster.invariant.name,
         rule=disaster.invariant.rule,
         run=Run(origin="simulated", settings={}, facts={}, steps=harness.drawn(disaster), seed=failure.seed),

@@ -206,7 +206,7 @@ class _Client:
             Event(self._process, call.outcome, f, key, value, now, member=member, session=self._name)
         )
         kind: EventKind = "invoke" if call.outcome == "invoke" else "complete"
-        self._world.recorder.note(kind, member, number=self._process, text=f"{call.command} {call.result}")
+        self._world.recorder.record(kind, member, number=self._process, text=f"{call.command} {call.result}")
 
 
 def plain(result: Any) -> Any:

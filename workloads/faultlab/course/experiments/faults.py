@@ -112,7 +112,7 @@ def _bandwidth(aim: Aim) -> Injected:
 def _stop(aim: Aim) -> Injected:
     power = aim.fault.kind == "power"
     for member in aim.members:
-        aim.world.end(member, power=power, why=aim.fault.kind)
+        aim.world.end(member, power=power, reason=aim.fault.kind)
 
     def restart() -> None:
         for member in aim.members:

@@ -241,7 +241,7 @@ class Stage:
         loop, for_ms = self.world.loop, aim.fault.for_ms
         self.changes_ns.append(loop.now)
         injected = self.inject(aim)
-        self.world.recorder.note("action", text=injected.text)
+        self.world.recorder.record("action", text=injected.text)
         self.story.add(aim.fault.text or injected.text)
         end_ns = nanoseconds(self.experiment.lasts_ms)
         if for_ms is not None:

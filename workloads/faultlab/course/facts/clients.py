@@ -13,7 +13,7 @@ from faultlab.checker.values import freeze
 from faultlab.course.facts import Fact
 from faultlab.course.run import Series, Value
 from faultlab.history.events import Event
-from faultlab.history.operations import UNEQUAL, Operation
+from faultlab.history.operations import CAS_MISMATCH, Operation
 
 FACTS: Final = (
     Fact("fault_s", "s", "Duration of the fault"),
@@ -125,7 +125,7 @@ def _completed(operation: Operation) -> int:
 
 def _answered(operation: Operation) -> bool:
     """Returns whether an operation was served, which includes a compare-and-set that found another value."""
-    return operation.outcome == "ok" or operation.error == UNEQUAL
+    return operation.outcome == "ok" or operation.error == CAS_MISMATCH
 
 
 def _longest_gap(operations: Sequence[Operation]) -> int:
@@ -163,7 +163,7 @@ def _write_ends(operations: Sequence[Operation]) -> dict[Any, float]:
     return ends
 
 
-def _elements(result: Any) -> set[Any]:
+def _parse_elements(result: Any) -> set[Any]:
     """Returns the elements of a list that was read. The lab's lists are one text, with a comma after each."""
     if isinstance(result, str):
         return {f"{element}," for element in result.split(",")[:-1]}
@@ -179,7 +179,7 @@ def _stale_reads(operations: Sequence[Operation]) -> int:
     for read in _reads(operations):
         known = bisect_left(acknowledged_at, read.start)
         if known and writes[0].f == "append":
-            stale += not {freeze(write.value) for write in writes[:known]} <= _elements(read.result)
+            stale += not {freeze(write.value) for write in writes[:known]} <= _parse_elements(read.result)
         elif known:
             # Of two writes that overlap, either may be the later one.
             stale += ends.get(freeze(read.result), float("inf")) < latest_start[known - 1]
@@ -196,7 +196,7 @@ def _lost_writes(operations: Sequence[Operation]) -> int:
     if not writes or last is None or last.start <= _completed(writes[-1]):
         return 0
     if writes[0].f == "append":
-        surviving = _elements(last.result)
+        surviving = _parse_elements(last.result)
         return sum(freeze(write.value) not in surviving for write in writes)
     survivor_end = _write_ends(operations).get(freeze(last.result), float("inf"))
     return sum(write.start > survivor_end for write in writes)

@@ -4,9 +4,9 @@ from collections.abc import Iterable, Sequence
 from statistics import median
 from typing import Final, NamedTuple
 
-from faultlab.checker.books import BOOKS, Audit, mails_once
+from faultlab.checker.books import BOOKS, Audit, check_mails_once
 from faultlab.contract.facts import Facts
-from faultlab.contract.facts.shop import Doubt, Resolution
+from faultlab.contract.facts.shop import InDoubt, Resolution
 from faultlab.contract.shop import LOCKED, UNDONE_BY, OrderRow
 from faultlab.course.facts import Fact
 from faultlab.course.run import Value
@@ -89,7 +89,7 @@ def book_facts(
     paid_not_shipped = compensations = 0
     for audit in audits:
         for order in audit.prices:
-            paid_not_shipped += audit.net(order, "charged") > 0 >= audit.net(order, "shipped")
+            paid_not_shipped += audit.net_count(order, "charged") > 0 >= audit.net_count(order, "shipped")
             if order in audit.orders and audit.orders[order].state == "rejected":
                 compensations += sum(audit.counts[order, effect] for effect in UNDONE_BY.values())
     facts: dict[str, Value] = {
@@ -98,7 +98,7 @@ def book_facts(
         "steps_repeated": count_violations("effectsOnce"),
         "paid_not_shipped": paid_not_shipped,
         "compensations": compensations,
-        "mails_repeated": sum(len(list(mails_once(audit))) for audit in audits),
+        "mails_repeated": sum(len(list(check_mails_once(audit))) for audit in audits),
     }
     if fault is None:
         return facts
@@ -119,7 +119,7 @@ def report_facts(reports: Sequence[Report]) -> dict[str, Value]:
     ended_ns: dict[str, int] = {}
     outcomes: dict[str, set[str]] = {}
     for report in reports:
-        if isinstance(report.facts, Doubt):
+        if isinstance(report.facts, InDoubt):
             began_ns.setdefault(report.facts.order, report.time_ns)
         elif isinstance(report.facts, Resolution):
             order = report.facts.order

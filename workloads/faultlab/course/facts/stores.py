@@ -9,7 +9,7 @@ from typing import Final
 from faultlab.checker.consistency import check_consistency
 from faultlab.checker.values import freeze
 from faultlab.contract.clocks import Stamp
-from faultlab.contract.facts.sharding import LoadPicture
+from faultlab.contract.facts.sharding import LoadSample
 from faultlab.contract.facts.stores import Repairs
 from faultlab.course.facts import Fact
 from faultlab.course.run import Value
@@ -179,7 +179,7 @@ def clock_facts(stamps: Sequence[Stamp]) -> dict[str, Value]:
     }
 
 
-def load_facts(pictures: Iterable[LoadPicture]) -> dict[str, Value]:
+def load_facts(pictures: Iterable[LoadSample]) -> dict[str, Value]:
     """Compares the busiest node with an even load, over all these snapshots together."""
     loads: dict[str, float] = defaultdict(float)
     for snapshot in pictures:

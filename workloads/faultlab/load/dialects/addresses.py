@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from ipaddress import ip_address
 
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.contract import Connect, Connected, Gone, NotSent, Reply
+from faultlab.load.dialects.contract import Connect, Gone, MemberConnection, NotSent, Reply
 
 Addresses = Mapping[str, str | None]
 """Maps pod names to addresses, one for each member of `first_addresses` and in that order.
@@ -23,10 +23,10 @@ _names: dict[str, str] = {}
 
 def first_addresses(members: tuple[PeerAddress, ...]) -> dict[str, str | None]:
     """Returns the members' initial IP addresses by name. Members that have a host name are left out."""
-    return {member.name: member.host for member in members if is_address(member.host)}
+    return {member.name: member.host for member in members if is_ip_address(member.host)}
 
 
-def is_address(host: str) -> bool:
+def is_ip_address(host: str) -> bool:
     try:
         ip_address(host)
     except ValueError:
@@ -34,7 +34,7 @@ def is_address(host: str) -> bool:
     return True
 
 
-def succeeded(before: Addresses, reported: Mapping[str, str | None]) -> dict[str, str | None]:
+def merge_addresses(before: Addresses, reported: Mapping[str, str | None]) -> dict[str, str | None]:
     """Returns `before` updated with the reported addresses.
 
     A new name replaces a name that is no longer reported, at the same position. Other entries stay as they
@@ -52,13 +52,13 @@ def update(members: tuple[PeerAddress, ...], addresses: Addresses) -> None:
     """Replaces this process's table of the members' current pods and addresses."""
     _current.clear()
     _names.clear()
-    by_address = [member for member in members if is_address(member.host)]
+    by_address = [member for member in members if is_ip_address(member.host)]
     for member, (name, address) in zip(by_address, addresses.items(), strict=True):
         _current[member.host] = address
         _names[member.name] = name
 
 
-def current(host: str) -> str | None:
+def current_address(host: str) -> str | None:
     """Returns the current address of the member whose first address was `host`; None if it has no pod."""
     return _current.get(host, host)
 
@@ -68,26 +68,26 @@ def pod_name(member: PeerAddress) -> str:
     return _names.get(member.name, member.name)
 
 
-def to_dial(host: str) -> str:
+def resolve_host(host: str) -> str:
     """Returns the address to connect to for a member's `host`. Raises Gone if the member has no pod."""
-    address = current(host)
+    address = current_address(host)
     if address is None:
         raise Gone(f"the pod that was at {host} is gone, and no other has taken its place")
     return address
 
 
-def following(connect: Connect) -> Connect:
+def follow_pod_changes(connect: Connect) -> Connect:
     """Wraps a `Connect`, so that its connections end when another pod replaces the member's."""
 
-    def connect_following(member: PeerAddress, timeout_s: float) -> Connected:
-        if is_address(member.host):
+    def connect_following(member: PeerAddress, timeout_s: float) -> MemberConnection:
+        if is_ip_address(member.host):
             return _PodConnection(connect, member, timeout_s)
         return connect(member, timeout_s)
 
     return connect_following
 
 
-def is_outdated(connection: Connected) -> bool:
+def is_outdated(connection: MemberConnection) -> bool:
     """Returns whether another pod has replaced the member's, so that the next request would raise NotSent."""
     return isinstance(connection, _PodConnection) and connection.outdated
 

@@ -57,7 +57,7 @@ class Reply(NamedTuple):
     """The member that answered, if the connection passed the command to another one than its own."""
 
 
-class Connected(Protocol):
+class MemberConnection(Protocol):
     """A connection to one member.
 
     A transaction, like any other state of a session, ends with its connection. So a connection never
@@ -71,11 +71,11 @@ class Connected(Protocol):
     def close(self) -> None: ...
 
 
-Connect = Callable[[PeerAddress, float], Connected]
+Connect = Callable[[PeerAddress, float], MemberConnection]
 """Connects to a member within a timeout in seconds; raises NotSent."""
 
 
-class Guide(Protocol):
+class MemberSelector(Protocol):
     """Picks the member that a client sends to instead of its home member."""
 
     def target(self, home: PeerAddress) -> PeerAddress:
@@ -86,7 +86,7 @@ class Guide(Protocol):
 
 
 @runtime_checkable
-class Router(Guide, Protocol):
+class KeyRouter(MemberSelector, Protocol):
     """A `MemberSelector` for a store whose members have different keys."""
 
     def owner(self, key: str, home: PeerAddress) -> PeerAddress:
@@ -94,13 +94,13 @@ class Router(Guide, Protocol):
         ...
 
 
-class Dialect(NamedTuple):
+class Driver(NamedTuple):
     """Describes how the load talks to one kind of store."""
 
     operations: tuple[str, ...]
     """The supported operations of a LoadTest's `mix`."""
     connect: Callable[[LoadConfig, Login | None], Connect]
-    guide: Callable[[LoadConfig, Connect], Guide] | None = None
+    guide: Callable[[LoadConfig, Connect], MemberSelector] | None = None
     """Creates a `MemberSelector` for each client.
 
     If None, clients send to their home member, or are redirected.
@@ -110,7 +110,7 @@ class Dialect(NamedTuple):
 
     Without them no write is resent: it might be applied twice.
     """
-    sent_again: tuple[str, ...] = ()
+    transient_errors: tuple[str, ...] = ()
     """Error codes of transient refusals.
 
     They are definite, so the refused command may be sent again. It goes where a `MOVED` says, and the next

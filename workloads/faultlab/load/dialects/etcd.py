@@ -33,7 +33,7 @@ from faultlab.load.dialects.contract import (
     WANTS_LOGIN,
     ClientError,
     Connect,
-    Dialect,
+    Driver,
     Indefinite,
     Misconfigured,
     NotSent,
@@ -41,29 +41,29 @@ from faultlab.load.dialects.contract import (
     Unanswered,
 )
 from faultlab.load.dialects.tcp import TcpConnection
-from faultlab.load.dialects.tls import Tls, tls_of
+from faultlab.load.dialects.tls import TlsSettings, get_tls_settings
 from faultlab.load.login import Login
 
-_BEFORE: Final = "refused before it is proposed"
-_APPLIED: Final = "refused when it is applied, by every member alike"
+_REFUSED_BEFORE_PROPOSAL: Final = "refused before it is proposed"
+_REFUSED_WHEN_APPLIED: Final = "refused when it is applied, by every member alike"
 
 DEFINITE: Final = {
-    "etcdserver: too many requests": f"{_BEFORE}: the member is too far behind with applying",
-    "etcdserver: request is too large": _BEFORE,
-    "etcdserver: no leader": f"{_BEFORE}; a request that only waits for a leader ends in a timeout instead",
-    "etcdserver: not capable": f"{_BEFORE}: the member is starting",
-    "etcdserver: rpc not supported for learner": _BEFORE,
-    "etcdserver: invalid auth token": f"{_BEFORE}: the member has forgotten the login",
-    "etcdserver: user name is empty": f"{_BEFORE}: nobody is logged in",
+    "etcdserver: too many requests": f"{_REFUSED_BEFORE_PROPOSAL}: the member is too far behind with applying",
+    "etcdserver: request is too large": _REFUSED_BEFORE_PROPOSAL,
+    "etcdserver: no leader": f"{_REFUSED_BEFORE_PROPOSAL}; a request that only waits for a leader ends in a timeout instead",
+    "etcdserver: not capable": f"{_REFUSED_BEFORE_PROPOSAL}: the member is starting",
+    "etcdserver: rpc not supported for learner": _REFUSED_BEFORE_PROPOSAL,
+    "etcdserver: invalid auth token": f"{_REFUSED_BEFORE_PROPOSAL}: the member has forgotten the login",
+    "etcdserver: user name is empty": f"{_REFUSED_BEFORE_PROPOSAL}: nobody is logged in",
     "raft proposal dropped": "the member's own Raft did not take it: no leader, or one that is handing over",
-    "etcdserver: permission denied": _APPLIED,
-    "etcdserver: revision of auth store is old": f"{_APPLIED}: users or roles have changed since the login",
+    "etcdserver: permission denied": _REFUSED_WHEN_APPLIED,
+    "etcdserver: revision of auth store is old": f"{_REFUSED_WHEN_APPLIED}: users or roles have changed since the login",
     "auth: revision in header is old": "the same, in other versions",
 }
 """Messages after which a write certainly did not happen and will not, each with the reason (etcd's
 `server/etcdserver/v3_server.go`, `apply` and `api/v3rpc`)."""
 
-_LOGIN_IS_OVER: Final = (
+_LOGIN_EXPIRED_ERRORS: Final = (
     "etcdserver: invalid auth token",
     "etcdserver: revision of auth store is old",
     "auth: revision in header is old",
@@ -78,7 +78,7 @@ class _KeyValue(msgspec.Struct):
     value: str = ""
 
 
-class _Document(msgspec.Struct):
+class _GatewayResponse(msgspec.Struct):
     """The relevant fields of a gateway response, which omits zero, false and empty values."""
 
     header: _Header | None = None
@@ -95,11 +95,11 @@ _HEAD: Final = re.compile(
     re.DOTALL | re.IGNORECASE,
 )
 _CHUNK_SIZE: Final = re.compile(rb"[0-9a-fA-F]{1,7}\b")
-LONGEST_HEAD: Final = 65536
-_DECODE: Final = msgspec.json.Decoder(_Document).decode
+MAX_HEAD_BYTES: Final = 65536
+_DECODE: Final = msgspec.json.Decoder(_GatewayResponse).decode
 
 
-class LoggedIn:
+class SharedLogin:
     """One login for all clients of a process: checking a password costs etcd a tenth of a second of CPU."""
 
     def __init__(self, login: Login | None) -> None:
@@ -109,16 +109,16 @@ class LoggedIn:
         """The auth token; None if the next client has to log in."""
 
 
-class Connection(TcpConnection):
+class EtcdConnection(TcpConnection):
     """A keep-alive connection to one member."""
 
     def __init__(
         self,
         member: PeerAddress,
         timeout_s: float,
-        logged_in: LoggedIn,
+        logged_in: SharedLogin,
         serializable: bool,
-        tls: Tls | None = None,
+        tls: TlsSettings | None = None,
     ) -> None:
         """Connects and verifies that the server is etcd within `timeout_s`; raises NotSent."""
         deadline = time.monotonic() + timeout_s
@@ -139,7 +139,7 @@ class Connection(TcpConnection):
         if command[0] == "GET" and self._serializable:
             body["serializable"] = True
         try:
-            token = self._token(deadline)
+            token = self._get_token(deadline)
         except Indefinite as error:
             self.close()
             raise NotSent(f"nothing was sent, as the login had no answer: {error}") from error
@@ -152,7 +152,7 @@ class Connection(TcpConnection):
             raise
         if status == 200 and document.header:
             return Reply(result(document), term=int(document.header.raft_term))
-        if document.message in _LOGIN_IS_OVER and self._logged_in.token == token:
+        if document.message in _LOGIN_EXPIRED_ERRORS and self._logged_in.token == token:
             self._logged_in.token = None
         unsure = "" if document.message in DEFINITE else "UNKNOWN "
         return Reply(hiredis.ReplyError(f"{unsure}{document.message or f'HTTP status {status}'}"))
@@ -174,9 +174,9 @@ class Connection(TcpConnection):
         except Indefinite as error:
             hint = "it may want TLS or a client certificate, or may not be etcd"
             raise Unanswered(f"{self._name} does not answer as etcd does ({error}): {hint}") from error
-        self._token(deadline)
+        self._get_token(deadline)
 
-    def _token(self, deadline: float) -> str:
+    def _get_token(self, deadline: float) -> str:
         """Returns the auth token, logging in if needed; empty if no login is required."""
         logged_in = self._logged_in
         if logged_in.login is None or logged_in.token is not None:
@@ -203,40 +203,40 @@ class Connection(TcpConnection):
 
     def _exchange(
         self, method: str, path: str, body: Any, deadline: float, token: str = ""
-    ) -> tuple[int, _Document]:
+    ) -> tuple[int, _GatewayResponse]:
         """Sends one request and returns its status and document; raises Indefinite."""
         content = msgspec.json.encode(body) if body is not None else b""
         lines = [f"{method} {path} HTTP/1.1", f"Host: {self.address}", f"Content-Length: {len(content)}"]
         if token:
             lines.append(f"Authorization: {token}")
         self.send("\r\n".join([*lines, "", ""]).encode() + content, deadline)
-        status, received = self._answer(deadline)
+        status, received = self._read_response(deadline)
         try:
             return status, _DECODE(received)
         except msgspec.DecodeError:
-            return status, _Document(message=received[:100].decode("utf-8", "replace").strip())
+            return status, _GatewayResponse(message=received[:100].decode("utf-8", "replace").strip())
 
-    def _answer(self, deadline: float) -> tuple[int, bytes]:
+    def _read_response(self, deadline: float) -> tuple[int, bytes]:
         """Reads a response, and returns its status and content.
 
         `http.client` would take a fifth of the time that an operation costs the load (90 us), and bring `ssl`
         into the process before gevent has patched it.
         """
         received = self.receive(deadline)
-        while b"\r\n\r\n" not in received and len(received) < LONGEST_HEAD and received.startswith(b"HTTP"):
+        while b"\r\n\r\n" not in received and len(received) < MAX_HEAD_BYTES and received.startswith(b"HTTP"):
             received += self.receive(deadline)
         head, _, content = received.partition(b"\r\n\r\n")
         match = _HEAD.match(head)
         if not match:
             raise Indefinite(f"not an answer in HTTP with a length: {head[:100]!r}")
         if match["length"] is None:
-            return int(match["status"]), self._chunked(content, deadline)
+            return int(match["status"]), self._read_chunked_body(content, deadline)
         length = int(match["length"])
         while len(content) < length:
             content += self.receive(deadline)
         return int(match["status"]), content
 
-    def _chunked(self, buffer: bytes, deadline: float) -> bytes:
+    def _read_chunked_body(self, buffer: bytes, deadline: float) -> bytes:
         """Reads the chunked body that begins in `buffer`. etcd 3.4 sends errors that way, with trailers."""
 
         def read_line(at_least: int = 0) -> bytes:
@@ -256,41 +256,53 @@ class Connection(TcpConnection):
         raise Indefinite("invalid chunk size in an HTTP response")
 
 
-_Request = tuple[str, dict[str, Any], Callable[[_Document], Any]]
+_Request = tuple[str, dict[str, Any], Callable[[_GatewayResponse], Any]]
 
 
-def _get(key: str) -> _Request:
-    return "/v3/kv/range", {"key": _coded(key)}, _value
+def _build_get(key: str) -> _Request:
+    return "/v3/kv/range", {"key": _encode_base64(key)}, _decode_value
 
 
-def _set(key: str, value: str) -> _Request:
-    return "/v3/kv/put", {"key": _coded(key), "value": _coded(value)}, lambda _: b"OK"
+def _build_set(key: str, value: str) -> _Request:
+    return "/v3/kv/put", {"key": _encode_base64(key), "value": _encode_base64(value)}, lambda _: b"OK"
 
 
-def _cas(key: str, expected: str, new: str) -> _Request:
-    compare = {"key": _coded(key), "target": "VALUE", "result": "EQUAL", "value": _coded(expected)}
-    put = {"key": _coded(key), "value": _coded(new)}
+def _build_cas(key: str, expected: str, new: str) -> _Request:
+    compare = {
+        "key": _encode_base64(key),
+        "target": "VALUE",
+        "result": "EQUAL",
+        "value": _encode_base64(expected),
+    }
+    put = {"key": _encode_base64(key), "value": _encode_base64(new)}
     body = {"compare": [compare], "success": [{"requestPut": put}]}
     return "/v3/kv/txn", body, lambda document: int(document.succeeded)
 
 
-def _value(document: _Document) -> bytes | None:
+def _decode_value(document: _GatewayResponse) -> bytes | None:
     return base64.b64decode(document.kvs[0].value) if document.kvs else None
 
 
-def _coded(text: str) -> str:
+def _encode_base64(text: str) -> str:
     return base64.b64encode(text.encode("utf-8", "surrogateescape")).decode()
 
 
-_REQUESTS: Final[dict[str, Callable[..., _Request]]] = {"GET": _get, "SET": _set, "CAS": _cas}
+_REQUESTS: Final[dict[str, Callable[..., _Request]]] = {
+    "GET": _build_get,
+    "SET": _build_set,
+    "CAS": _build_cas,
+}
 
 
-def _connecting(config: LoadConfig, login: Login | None) -> Connect:
+def _make_connect(config: LoadConfig, login: Login | None) -> Connect:
     return partial(
-        Connection, logged_in=LoggedIn(login), serializable=config.reads == "serializable", tls=tls_of(config)
+        EtcdConnection,
+        logged_in=SharedLogin(login),
+        serializable=config.reads == "serializable",
+        tls=get_tls_settings(config),
     )
 
 
-DIALECT: Final = Dialect(
-    ("read", "write", "cas"), _connecting, reads=("linearizable", "serializable"), protocol="HTTP"
+DRIVER: Final = Driver(
+    ("read", "write", "cas"), _make_connect, reads=("linearizable", "serializable"), protocol="HTTP"
 )

@@ -12,9 +12,9 @@ from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects.contract import (
     ClientError,
     Connect,
-    Connected,
-    Dialect,
+    Driver,
     Indefinite,
+    MemberConnection,
     NotSent,
     Reply,
 )
@@ -22,7 +22,7 @@ from faultlab.load.dialects.resp import RespConnection
 from faultlab.load.login import Login
 
 
-class Connection(RespConnection):
+class MetaConnection(RespConnection):
     """A RESP connection in META mode."""
 
     def __init__(self, host: str, port: int, timeout_s: float, login: Login | None = None) -> None:
@@ -54,13 +54,13 @@ class Connection(RespConnection):
         return Reply(value, member.decode() if isinstance(member, bytes) else None, term, *version[:1])
 
 
-def over_tcp(member: PeerAddress, timeout_s: float, login: Login | None = None) -> Connected:
+def connect_over_tcp(member: PeerAddress, timeout_s: float, login: Login | None = None) -> MemberConnection:
     """Opens a connection to the member's client port."""
-    return Connection(member.host, member.client_port, timeout_s, login)
+    return MetaConnection(member.host, member.client_port, timeout_s, login)
 
 
-def _connecting(_config: LoadConfig, login: Login | None) -> Connect:
-    return partial(over_tcp, login=login)
+def _make_connect(_config: LoadConfig, login: Login | None) -> Connect:
+    return partial(connect_over_tcp, login=login)
 
 
-DIALECT: Final = Dialect(("read", "write", "cas", "delete", "append", "incr"), _connecting, sessions=True)
+DRIVER: Final = Driver(("read", "write", "cas", "delete", "append", "incr"), _make_connect, sessions=True)

@@ -11,7 +11,7 @@ from faultlab.load.dialects.contract import ClientError, Connect, NotSent
 SLOTS: Final = 16_384
 
 
-class FixedMap:
+class FixedSlotMap:
     """One client's slot map, which is fetched on first use."""
 
     def __init__(self, config: LoadConfig, connect: Connect) -> None:

@@ -7,6 +7,6 @@ from typing import Final
 
 from faultlab.contract.load import Mix
 from faultlab.load.dialects import faultlab
-from faultlab.load.dialects.contract import Dialect
+from faultlab.load.dialects.contract import Driver
 
-DIALECT: Final = Dialect(Mix.__struct_fields__, faultlab.DIALECT.connect)
+DRIVER: Final = Driver(Mix.__struct_fields__, faultlab.DRIVER.connect)

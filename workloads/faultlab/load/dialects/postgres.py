@@ -41,17 +41,17 @@ from faultlab.load.dialects.contract import (
     WANTS_LOGIN,
     ClientError,
     Connect,
-    Dialect,
+    Driver,
     Indefinite,
     Misconfigured,
     NotSent,
     Reply,
 )
-from faultlab.load.dialects.postgres_primaries import Primaries, Primary
+from faultlab.load.dialects.postgres_primaries import PrimarySelector, PrimaryTracker
 from faultlab.load.login import Login
 
 if TYPE_CHECKING:
-    from faultlab.load.dialects.postgres_wire import Result, Wire
+    from faultlab.load.dialects.postgres_wire import PostgresSession, StatementResult
 
 _CREATE: Final = f"CREATE TABLE IF NOT EXISTS {TABLE} (key text PRIMARY KEY, value text NOT NULL)"
 _INSPECT: Final = (
@@ -77,7 +77,7 @@ _NO_TABLE: Final = "42P01"
 _NO_PRIVILEGE: Final = ("42501", "3F000")
 _REPLAY_POLL_S: Final = 0.02
 
-_LASTING: Final = {
+_PERMANENT_CONNECT_ERRORS: Final = {
     "no password supplied": WANTS_LOGIN,
     "authentication failed": REFUSES_LOGIN,
     "pg_hba.conf": "does not admit the load: allow its user and the pods' addresses in pg_hba.conf",
@@ -91,7 +91,7 @@ _LASTING: Final = {
 """Failures to connect that last until the configuration changes. libpq gives only their text."""
 
 
-class Connection:
+class PostgresConnection:
     """A client's connection to one server and, if it reads at replicas, to one of those."""
 
     def __init__(
@@ -100,31 +100,31 @@ class Connection:
         timeout_s: float,
         config: LoadConfig,
         login: Login | None,
-        turns: Iterator[int],
+        replica_counter: Iterator[int],
     ) -> None:
         """Connects, logs in and creates the table if needed, within `timeout_s`. Raises NotSent.
 
         `replica_counter` is shared by all clients, and spreads them over the replicas.
         """
         deadline = time.monotonic() + timeout_s
-        self._member, self._config, self._turns = member, config, turns
-        self._parameters = _parameters(config, login)
+        self._member, self._config, self._replica_counter = member, config, replica_counter
+        self._parameters = _build_libpq_parameters(config, login)
         self._cancel_after_s = int(config.options.get("cancelAfterMs", 0)) / 1000
         everywhere = config.transactions is not None and config.transactions.read_everywhere
         self._reads_replicas = everywhere or config.reads == "serializable"
         self._others = [peer for peer in config.members if peer != member and self._reads_replicas]
         self._at_replica = cycle((True, False) if everywhere else (True,))
-        self._replica: tuple[PeerAddress, Wire] | None = None
+        self._replica: tuple[PeerAddress, PostgresSession] | None = None
         self._replica_pod = ""
         self._position: str | None = None
         """A position in the primary's log after this client's last write; None until it is queried."""
-        self._transaction: tuple[PeerAddress, Wire] | None = None
+        self._transaction: tuple[PeerAddress, PostgresSession] | None = None
         """The member and the connection of the open transaction."""
         self._locking = False
-        self._hasty = cycle((False, True))
+        self._async_commit_cycle = cycle((False, True))
         self._wire = self._open(member, deadline)
         try:
-            self._prepare(deadline)
+            self._ensure_table(deadline)
         except Indefinite as error:
             raise NotSent(f"{member.name} did not answer whether it has the table: {error}") from error
         except NotSent:
@@ -141,7 +141,7 @@ class Connection:
             if command[0] == "BEGIN":
                 return self._begin(command[1] == "READ", command[2:], deadline)
             if self._transaction:
-                return self._within(*self._transaction, command, deadline)
+                return self._send_in_transaction(*self._transaction, command, deadline)
             if command[0] in _READS:
                 return self._read(_READS[command[0]], command[1], deadline)
             return self._write(command, deadline)
@@ -154,19 +154,19 @@ class Connection:
         if self._replica:
             self._replica[1].close()
 
-    def _open(self, member: PeerAddress, deadline: float) -> "Wire":
+    def _open(self, member: PeerAddress, deadline: float) -> "PostgresSession":
         # Imported late: other loads do not need psycopg, and it must see that gevent has patched the process.
-        from faultlab.load.dialects.postgres_wire import Wire
+        from faultlab.load.dialects.postgres_wire import PostgresSession
 
         try:
-            return Wire(member.host, member.client_port, self._parameters, deadline)
+            return PostgresSession(member.host, member.client_port, self._parameters, deadline)
         except NotSent as error:
-            for text, advice in _LASTING.items():
+            for text, advice in _PERMANENT_CONNECT_ERRORS.items():
                 if text in str(error):
                     raise Misconfigured(f"{member.name} {advice} ({error})") from error
             raise
 
-    def _prepare(self, deadline: float) -> None:
+    def _ensure_table(self, deadline: float) -> None:
         inspection = self._wire.execute(_INSPECT, (), deadline)
         if inspection.code:
             raise NotSent(f"{self._member.name} refuses a query: {inspection.message}")
@@ -191,10 +191,10 @@ class Connection:
         begin = sql.begin(settings.isolation, reads_only=reads_only)
         # FOR UPDATE locks only rows that exist.
         rows = [(_ADD_ROW, (key,)) for key in keys if self._locking]
-        commits_async = settings.mixed_durability and not reads_only and next(self._hasty)
+        commits_async = settings.mixed_durability and not reads_only and next(self._async_commit_cycle)
         statements = [*rows, (begin, ()), *([(_DO_NOT_WAIT, ())] if commits_async else [])]
         try:
-            member, wire = self._reader(deadline) if reads_only else (self._member, self._wire)
+            member, wire = self._choose_read_server(deadline) if reads_only else (self._member, self._wire)
             for statement, values in statements:
                 if (result := wire.execute(statement, values, deadline)).code:
                     raise NotSent(f"the transaction did not begin: {result.message}")
@@ -203,14 +203,16 @@ class Connection:
         self._transaction = member, wire
         return Reply(b"OK", answered_by=member)
 
-    def _within(self, member: PeerAddress, wire: "Wire", command: tuple[str, ...], deadline: float) -> Reply:
+    def _send_in_transaction(
+        self, member: PeerAddress, wire: "PostgresSession", command: tuple[str, ...], deadline: float
+    ) -> Reply:
         """Sends a command of the open transaction. An error ends the transaction."""
         if command[0] == "COMMIT":
             self._transaction = None
             if wire is self._wire:
                 return self._write(command, deadline)
             result = wire.execute("COMMIT", (), deadline)
-            return Reply(_error(result) if result.code else b"OK", answered_by=member)
+            return Reply(_to_reply_error(result) if result.code else b"OK", answered_by=member)
         try:
             if command[0] in _READS:
                 reply = self._read_at(member, wire, _READS[command[0]], command[1:2], deadline)
@@ -233,18 +235,18 @@ class Connection:
         if result.code == _NO_TABLE:
             raise NotSent(f"{result.message}; the next connection creates it")
         if result.code:
-            return Reply(_error(result))
+            return Reply(_to_reply_error(result))
         if result.unreplicated:
             return Reply(hiredis.ReplyError(UNREPLICATED))
         return Reply(b"OK" if command[0] == "SET" else result.changed)
 
     def _read(self, shape: Callable[[bytes | None], Any], key: str, deadline: float) -> Reply:
-        return self._read_at(*self._reader(deadline), shape, (key,), deadline)
+        return self._read_at(*self._choose_read_server(deadline), shape, (key,), deadline)
 
     def _read_at(
         self,
         member: PeerAddress,
-        wire: "Wire",
+        wire: "PostgresSession",
         shape: Callable[..., Any],
         keys: tuple[str, ...],
         deadline: float,
@@ -252,12 +254,12 @@ class Connection:
         locking = self._transaction is not None and self._locking
         result = wire.execute(sql.select(len(keys), locking=locking), keys, deadline)
         if result.code:
-            return Reply(_error(result), answered_by=member)
+            return Reply(_to_reply_error(result), answered_by=member)
         if result.row[0] == b"t" and not self._reads_replicas:
             return Reply(hiredis.ReplyError("READONLY this server is a replica, and no primary is known"))
         return Reply(shape(*result.row[1:]), answered_by=member)
 
-    def _reader(self, deadline: float) -> tuple[PeerAddress, "Wire"]:
+    def _choose_read_server(self, deadline: float) -> tuple[PeerAddress, "PostgresSession"]:
         """Returns the member and the connection to read from, waiting for a replica's replay if so
         configured.
         """
@@ -268,14 +270,14 @@ class Connection:
             self._replica[1].close()
             self._replica = None
         if self._replica is None:
-            member = self._others[next(self._turns) % len(self._others)]
+            member = self._others[next(self._replica_counter) % len(self._others)]
             self._replica_pod = pod_name(member)
             self._replica = member, self._open(member, deadline)
         if self._config.options.get("waitForPosition") == "true":
             self._await_replay(self._replica[1], deadline)
         return self._replica
 
-    def _await_replay(self, replica: "Wire", deadline: float) -> None:
+    def _await_replay(self, replica: "PostgresSession", deadline: float) -> None:
         if self._position is None:
             result = self._wire.execute(_POSITION, (), deadline)
             if result.code:
@@ -289,7 +291,7 @@ class Connection:
             time.sleep(_REPLAY_POLL_S)
 
 
-def _error(result: "Result") -> hiredis.ReplyError:
+def _to_reply_error(result: "StatementResult") -> hiredis.ReplyError:
     """Converts an SQL error to a reply error, which starts with UNKNOWN unless the rollback is certain."""
     if result.code in ABORTS:
         return hiredis.ReplyError(ABORTS[result.code])
@@ -301,7 +303,7 @@ def _error(result: "Result") -> hiredis.ReplyError:
     return hiredis.ReplyError(f"{unsure}{result.message} (SQLSTATE {result.code})")
 
 
-def _parameters(config: LoadConfig, login: Login | None) -> dict[str, str]:
+def _build_libpq_parameters(config: LoadConfig, login: Login | None) -> dict[str, str]:
     """Returns libpq's connection parameters.
 
     Without a CA, TLS is used if the server offers it, but not verified.
@@ -324,22 +326,22 @@ def _parameters(config: LoadConfig, login: Login | None) -> dict[str, str]:
     return parameters
 
 
-def _connecting(config: LoadConfig, login: Login | None) -> Connect:
+def _make_connect(config: LoadConfig, login: Login | None) -> Connect:
     import_module("psycopg")  # Now, so that it does not use up the first operation's timeout.
-    return partial(Connection, config=config, login=login, turns=count())
+    return partial(PostgresConnection, config=config, login=login, turns=count())
 
 
-_shared_primaries = lru_cache(maxsize=2)(Primaries)
+_shared_primaries = lru_cache(maxsize=2)(PrimaryTracker)
 
 
-def _guide(config: LoadConfig, connect: Connect) -> Primary:
-    return Primary(_shared_primaries(config.members, connect, config.operation_timeout_ms / 1000))
+def _make_selector(config: LoadConfig, connect: Connect) -> PrimarySelector:
+    return PrimarySelector(_shared_primaries(config.members, connect, config.operation_timeout_ms / 1000))
 
 
-DIALECT: Final = Dialect(
+DRIVER: Final = Driver(
     ("read", "write", "cas", "delete", "append", "txn"),
-    _connecting,
-    guide=_guide,
+    _make_connect,
+    guide=_make_selector,
     reads=("linearizable", "serializable"),
     protocol="SQL",
 )

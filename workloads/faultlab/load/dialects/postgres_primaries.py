@@ -9,12 +9,12 @@ from collections.abc import Sequence
 from typing import Final
 
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.contract import ClientError, Connect, Connected
+from faultlab.load.dialects.contract import ClientError, Connect, MemberConnection
 
 POLL_EVERY_S: Final = 0.2
 
 
-class Primaries:
+class PrimaryTracker:
     """Tracks which members are primaries, for all clients of a process, since each connection costs a server
     process.
 
@@ -38,7 +38,9 @@ class Primaries:
             if self._clients == 1:
                 self._timelines, self._stopped = {}, threading.Event()
                 for member in self._members:
-                    threading.Thread(target=self._watch, args=(member, self._stopped), daemon=True).start()
+                    threading.Thread(
+                        target=self._poll_member, args=(member, self._stopped), daemon=True
+                    ).start()
 
     def leave(self) -> None:
         """Unregisters a client. The last one stops the polling."""
@@ -56,8 +58,8 @@ class Primaries:
             }
         return home if home in primaries else max(primaries, key=primaries.__getitem__, default=home)
 
-    def _watch(self, member: PeerAddress, stopped: threading.Event) -> None:
-        connection: Connected | None = None
+    def _poll_member(self, member: PeerAddress, stopped: threading.Event) -> None:
+        connection: MemberConnection | None = None
         while not stopped.is_set():
             try:
                 connection = connection or self._connect(member, self._timeout_s)
@@ -73,10 +75,10 @@ class Primaries:
             connection.close()
 
 
-class Primary:
+class PrimarySelector:
     """One client's `MemberSelector`, which picks the primary that the shared tracker knows."""
 
-    def __init__(self, primaries: Primaries) -> None:
+    def __init__(self, primaries: PrimaryTracker) -> None:
         self._primaries = primaries
         self._joined = False
 

@@ -16,12 +16,12 @@ from psycopg import pq
 from psycopg.conninfo import make_conninfo
 from psycopg.pq.abc import PGcancelConn, PGconn, PGresult
 
-from faultlab.contract.addresses import host_port
-from faultlab.load.dialects.addresses import to_dial
+from faultlab.contract.addresses import format_host_port
+from faultlab.load.dialects.addresses import resolve_host
 from faultlab.load.dialects.contract import Gone, Indefinite, NotSent, Unanswered
 
 
-class Result(NamedTuple):
+class StatementResult(NamedTuple):
     """The server's reply to one statement."""
 
     row: tuple[bytes | None, ...] = ()
@@ -37,13 +37,13 @@ class Result(NamedTuple):
     """Whether the error certainly came before the server began to commit."""
 
 
-class Wire:
+class PostgresSession:
     """One session, in which each statement is a transaction of its own. Not for two users at once."""
 
     def __init__(self, host: str, port: int, parameters: Mapping[str, str], deadline: float) -> None:
         """Connects and logs in with libpq's `parameters`; raises NotSent."""
-        host = to_dial(host)
-        address = host_port(host, port)
+        host = resolve_host(host)
+        address = format_host_port(host, port)
         try:
             # libpq would look the name up itself, and block all other clients meanwhile.
             addresses = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
@@ -58,11 +58,11 @@ class Wire:
             self.close()
             raise
         self._session.nonblocking = 1
-        self._session.notice_handler = self._notice
+        self._session.notice_handler = self._on_notice
 
     def execute(
         self, statement: str, values: Sequence[str], deadline: float, cancel_at: float | None = None
-    ) -> Result:
+    ) -> StatementResult:
         """Sends the statement once, and asks the server to cancel it if it still runs at `cancel_at`.
 
         Raises Indefinite, and then the connection is closed."""
@@ -76,13 +76,13 @@ class Wire:
                     self._receive(cancel_at)
                 except TimeoutError:
                     self._cancel(deadline)
-            return self._result(deadline, commits=statement == "COMMIT")
+            return self._read_result(deadline, commits=statement == "COMMIT")
         except TimeoutError as error:
             self.close()
             raise Indefinite("no answer within the operation's timeout") from error
         except psycopg.OperationalError as error:
             self.close()
-            raise Indefinite(_line(str(error))) from error
+            raise Indefinite(_first_line(str(error))) from error
 
     def close(self) -> None:
         self._session.finish()
@@ -96,7 +96,9 @@ class Wire:
                     raise NotSent(f"connect to {address}: timed out") from error
                 raise Unanswered(f"{address} does not answer as PostgreSQL does: timed out") from error
         if self._session.status != pq.ConnStatus.OK:
-            reason = _line(self._session.error_message.decode(errors="replace").rpartition(" failed: ")[2])
+            reason = _first_line(
+                self._session.error_message.decode(errors="replace").rpartition(" failed: ")[2]
+            )
             if reason.startswith("server closed the connection"):
                 raise Unanswered(f"{address} does not answer as PostgreSQL does: {reason}")
             raise NotSent(f"connect to {address}: {reason}")
@@ -106,7 +108,7 @@ class Wire:
             _wait(self._session.socket, select.POLLIN, deadline)
             self._session.consume_input()
 
-    def _result(self, deadline: float, *, commits: bool) -> Result:
+    def _read_result(self, deadline: float, *, commits: bool) -> StatementResult:
         """Reads until the server is ready again. Unless the statement itself `commits`, an automatic commit
         comes after its result, and may add an error to it."""
         last, before_commit = None, not commits
@@ -119,14 +121,14 @@ class Wire:
             raise psycopg.OperationalError("the server sent no result")
         if last.status != pq.ExecStatus.FATAL_ERROR:
             row = tuple(last.get_value(0, column) for column in range(last.nfields)) if last.ntuples else ()
-            return Result(row, last.command_tuples or 0, unreplicated=self._unreplicated)
+            return StatementResult(row, last.command_tuples or 0, unreplicated=self._unreplicated)
         if last.error_field(pq.DiagnosticField.SEVERITY_NONLOCALIZED) != b"ERROR":
             raise psycopg.OperationalError(last.error_message.decode(errors="replace"))
         code, message = (
             (last.error_field(field) or b"").decode(errors="replace")
             for field in (pq.DiagnosticField.SQLSTATE, pq.DiagnosticField.MESSAGE_PRIMARY)
         )
-        return Result(code=code, message=message, before_commit=before_commit)
+        return StatementResult(code=code, message=message, before_commit=before_commit)
 
     def _cancel(self, deadline: float) -> None:
         request = self._session.cancel_conn()
@@ -136,7 +138,7 @@ class Wire:
         finally:
             request.finish()
 
-    def _notice(self, notice: PGresult) -> None:
+    def _on_notice(self, notice: PGresult) -> None:
         """Notes any warning as a cancelled wait for replicas: that warning has no code, and its text is
         translated.
         """
@@ -162,5 +164,5 @@ def _wait(descriptor: int, event: int, deadline: float) -> None:
         raise TimeoutError
 
 
-def _line(message: str) -> str:
+def _first_line(message: str) -> str:
     return message.strip().partition("\n")[0]

@@ -24,22 +24,22 @@ import hiredis
 
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.addresses import current
+from faultlab.load.dialects.addresses import current_address
 from faultlab.load.dialects.contract import (
     REFUSES_LOGIN,
     WANTS_LOGIN,
     ClientError,
     Connect,
-    Connected,
-    Dialect,
+    Driver,
     Indefinite,
+    MemberConnection,
     Misconfigured,
     NotSent,
     Reply,
     Unanswered,
 )
 from faultlab.load.dialects.resp import NotResp, RespConnection
-from faultlab.load.dialects.tls import Tls, tls_of
+from faultlab.load.dialects.tls import TlsSettings, get_tls_settings
 from faultlab.load.login import Login
 
 COMPARE_AND_SET: Final = (
@@ -52,11 +52,11 @@ POLL_EVERY_S: Final = 0.25
 RESOLVE_EVERY_S: Final = 10.0
 """How often the name of the same primary is resolved again. An unknown name can take 5 s to fail."""
 
-AT_A_REPLICA: Final = "READONLY this server is a replica, and no primary is known"
+REPLICA_ERROR: Final = "READONLY this server is a replica, and no primary is known"
 
 _READS: Final = ("GET", "LRANGE")
 _WRITES: Final = ("SET", "EVAL", "DEL", "RPUSH", "INCR")
-_LOGIN: Final = {
+_LOGIN_ERRORS: Final = {
     "NOAUTH": WANTS_LOGIN,
     "WRONGPASS": REFUSES_LOGIN,
     "NOPERM": "does not let this user do what the load does: allow it ~* +@read +@write +@scripting +role",
@@ -65,13 +65,17 @@ _LOGIN: Final = {
 """Error codes that persist until the configuration changes."""
 
 
-class Connection(RespConnection):
+class RedisConnection(RespConnection):
     """A connection to one Redis server."""
 
     in_cluster: ClassVar[bool] = False
 
     def __init__(
-        self, member: PeerAddress, timeout_s: float, login: Login | None = None, tls: Tls | None = None
+        self,
+        member: PeerAddress,
+        timeout_s: float,
+        login: Login | None = None,
+        tls: TlsSettings | None = None,
     ) -> None:
         """Connects, logs in and verifies the kind of server within `timeout_s`; raises NotSent."""
         deadline = time.monotonic() + timeout_s
@@ -92,27 +96,27 @@ class Connection(RespConnection):
         try:
             deadline = time.monotonic() + timeout_s
             # A cluster's replicas redirect by themselves.
-            return Reply((self.exchange if self.in_cluster else self._at_primary)(command, deadline))
+            return Reply((self.exchange if self.in_cluster else self._exchange_if_primary)(command, deadline))
         except ClientError:
             self.close()
             raise
 
-    def _at_primary(self, command: tuple[str, ...], deadline: float) -> Any:
+    def _exchange_if_primary(self, command: tuple[str, ...], deadline: float) -> Any:
         """Sends the command and returns the reply, but returns an error for a read or write at a replica."""
         if command[0] in _READS:
             # In one packet, so that the role is the one in which the server answered the read.
             reply, role = self.pipeline((command, ("ROLE",)), deadline)
             self._was_replica = _is_replica(role)
-            return hiredis.ReplyError(AT_A_REPLICA) if self._was_replica else reply
+            return hiredis.ReplyError(REPLICA_ERROR) if self._was_replica else reply
         if command[0] in _WRITES and self._was_replica:
-            self._was_replica = _is_replica(self._ask(("ROLE",), deadline))
+            self._was_replica = _is_replica(self._request_list(("ROLE",), deadline))
             if self._was_replica:
-                return hiredis.ReplyError(AT_A_REPLICA)
+                return hiredis.ReplyError(REPLICA_ERROR)
         return self.exchange(command, deadline)
 
     def _handshake(self, login: Login | None, deadline: float) -> None:
         user = ("AUTH", login.name or "default", login.password) if login else ()
-        facts = self._ask(("HELLO", "2", *user), deadline)
+        facts = self._request_list(("HELLO", "2", *user), deadline)
         mode = dict(zip(facts[::2], facts[1::2], strict=False)).get(b"mode")
         if mode == b"sentinel":
             raise Misconfigured(
@@ -122,9 +126,9 @@ class Connection(RespConnection):
             raise Misconfigured(f"{self._name} belongs to a Redis Cluster: write speaks: redis-cluster")
         if mode != b"cluster" and self.in_cluster:
             raise Misconfigured(f"{self._name} belongs to no Redis Cluster: write speaks: redis")
-        self._was_replica = _is_replica(self._ask(("ROLE",), deadline))
+        self._was_replica = _is_replica(self._request_list(("ROLE",), deadline))
 
-    def _ask(self, command: tuple[str, ...], deadline: float) -> list[Any]:
+    def _request_list(self, command: tuple[str, ...], deadline: float) -> list[Any]:
         """Sends a command to which every Redis replies with a list. Raises NotSent for any other reply."""
         try:
             reply = self.exchange(command, deadline)
@@ -137,8 +141,8 @@ class Connection(RespConnection):
         if isinstance(reply, list):
             return reply
         code = str(reply).partition(" ")[0]
-        if code in _LOGIN:
-            raise Misconfigured(f"{self._name} {_LOGIN[code]} ({reply})")
+        if code in _LOGIN_ERRORS:
+            raise Misconfigured(f"{self._name} {_LOGIN_ERRORS[code]} ({reply})")
         if "unknown command" in str(reply):
             raise Misconfigured(f"{self._name} is not Redis 6.2 or later: {reply}")
         raise NotSent(f"{self._name} refuses {command[0]}: {reply}")
@@ -149,7 +153,7 @@ def _is_replica(role: Any) -> bool:
     return isinstance(role, list) and role[0] == b"slave"
 
 
-class Primary:
+class PrimarySelector:
     """A `MemberSelector` that follows the primary reported by the client's home member.
 
     While the home member does not reply, it keeps the primary that it last knew.
@@ -168,34 +172,34 @@ class Primary:
         self._timeout_s = min(timeout_s, POLL_EVERY_S)
         self._clock = clock
         self._home: PeerAddress | None = None
-        self._connections: dict[PeerAddress, Connected] = {}
+        self._connections: dict[PeerAddress, MemberConnection] = {}
         self._poll_at = 0.0
-        self._named: tuple[bytes, int] | None = None
+        self._reported_address: tuple[bytes, int] | None = None
         """The primary's address as the home member reports it, if that is a replica."""
         self._resolve_at = 0.0
         self._hosts: list[str | None] = []
         """The members' addresses when the primary was last looked up."""
-        self._member_named: PeerAddress | None = None
-        self._found: PeerAddress
+        self._reported_member: PeerAddress | None = None
+        self._primary: PeerAddress
 
     def target(self, home: PeerAddress) -> PeerAddress:
         """Returns the primary, asking `home` again if the last answer is old."""
         if home is not self._home:
             self.close()
-            self._home = self._found = home
-            self._poll_at, self._named = self._clock(), None
+            self._home = self._primary = home
+            self._poll_at, self._reported_address = self._clock(), None
         if self._clock() >= self._poll_at:
-            role = self._role_of(home)
+            role = self._query_role(home)
             if role is not None:
-                self._found = self._primary_of(home, role) if _is_replica(role) else home
+                self._primary = self._find_primary(home, role) if _is_replica(role) else home
             self._poll_at = self._clock() + POLL_EVERY_S
-        return self._found
+        return self._primary
 
     def close(self) -> None:
         while self._connections:
             self._connections.popitem()[1].close()
 
-    def _role_of(self, member: PeerAddress) -> list[Any] | None:
+    def _query_role(self, member: PeerAddress) -> list[Any] | None:
         """Returns the member's reply to ROLE; None if it gives none."""
         try:
             if member not in self._connections:
@@ -207,66 +211,73 @@ class Primary:
             return None
         return role if isinstance(role, list) else None
 
-    def _primary_of(self, replica: PeerAddress, role: list[Any]) -> PeerAddress:
+    def _find_primary(self, replica: PeerAddress, role: list[Any]) -> PeerAddress:
         """Returns the primary of a replica.
 
         If none is found it returns the replica, where operations are refused.
         """
         _, host, port, link, *_ = role
         named = self._resolve(host, port)
-        if named is not None and not _is_replica(self._role_of(named)):
+        if named is not None and not _is_replica(self._query_role(named)):
             return named
         # Of several primaries, the replica's own is the one that lists it.
         primaries: list[PeerAddress] = []
-        for member in dict.fromkeys((self._found, *self._members)):
-            member_role = None if member in (replica, named) else self._role_of(member)
+        for member in dict.fromkeys((self._primary, *self._members)):
+            member_role = None if member in (replica, named) else self._query_role(member)
             if member_role is not None and member_role[0] == b"master":
                 listed = {
                     (address.decode(), int(replica_port)) for address, replica_port, _ in member_role[2]
                 }
-                if link != b"connected" or (current(replica.host), replica.client_port) in listed:
+                if link != b"connected" or (current_address(replica.host), replica.client_port) in listed:
                     return member
                 primaries.append(member)
         return next(iter(primaries), replica)
 
     def _resolve(self, host: bytes, port: int) -> PeerAddress | None:
-        named, hosts = (host, port), [current(member.host) for member in self._members]
-        if (named, hosts) != (self._named, self._hosts) or self._clock() >= self._resolve_at:
-            self._member_named = member_named(host.decode(), port, self._members)
-            self._named, self._hosts, self._resolve_at = named, hosts, self._clock() + RESOLVE_EVERY_S
-        return self._member_named
+        named, hosts = (host, port), [current_address(member.host) for member in self._members]
+        if (named, hosts) != (self._reported_address, self._hosts) or self._clock() >= self._resolve_at:
+            self._reported_member = find_member(host.decode(), port, self._members)
+            self._reported_address, self._hosts, self._resolve_at = (
+                named,
+                hosts,
+                self._clock() + RESOLVE_EVERY_S,
+            )
+        return self._reported_member
 
 
-def member_named(host: str, port: int, members: Sequence[PeerAddress]) -> PeerAddress | None:
+def find_member(host: str, port: int, members: Sequence[PeerAddress]) -> PeerAddress | None:
     """Returns the member that others know under this host name or address; None if it is not one of the
     load's.
     """
     by_address = {
         address: member
         for member in members
-        if member.client_port == port and (address := current(member.host))
+        if member.client_port == port and (address := current_address(member.host))
     }
     if host in by_address:
         return by_address[host]
-    host_addresses = _addresses(host)
+    host_addresses = _resolve_addresses(host)
     return next(
-        (member for address, member in by_address.items() if host_addresses & _addresses(address)), None
+        (member for address, member in by_address.items() if host_addresses & _resolve_addresses(address)),
+        None,
     )
 
 
-def _addresses(host: str) -> set[Any]:
+def _resolve_addresses(host: str) -> set[Any]:
     try:
         return {address[0] for *_, address in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)}
     except OSError:
         return set()
 
 
-def _connecting(config: LoadConfig, login: Login | None) -> Connect:
-    return partial(Connection, login=login, tls=tls_of(config))
+def _make_connect(config: LoadConfig, login: Login | None) -> Connect:
+    return partial(RedisConnection, login=login, tls=get_tls_settings(config))
 
 
-def _guide(config: LoadConfig, connect: Connect) -> Primary:
-    return Primary(config.members, connect, config.operation_timeout_ms / 1000)
+def _make_selector(config: LoadConfig, connect: Connect) -> PrimarySelector:
+    return PrimarySelector(config.members, connect, config.operation_timeout_ms / 1000)
 
 
-DIALECT: Final = Dialect(("read", "write", "cas", "delete", "append", "incr"), _connecting, guide=_guide)
+DRIVER: Final = Driver(
+    ("read", "write", "cas", "delete", "append", "incr"), _make_connect, guide=_make_selector
+)

@@ -21,21 +21,21 @@ import hiredis
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects import redis
-from faultlab.load.dialects.addresses import current
+from faultlab.load.dialects.addresses import current_address
 from faultlab.load.dialects.contract import (
     ClientError,
     Connect,
-    Connected,
-    Dialect,
+    Driver,
     Indefinite,
+    MemberConnection,
     NotSent,
     Reply,
 )
 from faultlab.load.dialects.fixed_map import SLOTS
-from faultlab.load.dialects.tls import Tls, tls_of
+from faultlab.load.dialects.tls import TlsSettings, get_tls_settings
 from faultlab.load.login import Login
 
-BACK_HOME_S: Final = 5.0
+RETURN_HOME_AFTER_S: Final = 5.0
 """How long a client whose home did not answer takes its map from another member."""
 
 
@@ -45,26 +45,33 @@ def slot_of(key: str) -> int:
     return crc_hqx((tag if tag and closed else key).encode(), 0) % SLOTS
 
 
-def _member_at(host: str, port: int, members: tuple[PeerAddress, ...], says: str) -> PeerAddress | None:
+def _find_announced_member(
+    host: str, port: int, members: tuple[PeerAddress, ...], reporter_host: str
+) -> PeerAddress | None:
     """Returns the member at an address that a node announced.
 
     An empty `host` means the announcing node's own.
     """
-    valid_for = (time.monotonic() // redis.RESOLVE_EVERY_S, *(current(member.host) for member in members))
-    return _resolved(host or current(says) or says, port, members, valid_for)
+    valid_for = (
+        time.monotonic() // redis.RESOLVE_EVERY_S,
+        *(current_address(member.host) for member in members),
+    )
+    return _find_member_cached(
+        host or current_address(reporter_host) or reporter_host, port, members, valid_for
+    )
 
 
 @lru_cache(maxsize=256)
-def _resolved(
+def _find_member_cached(
     host: str, port: int, members: tuple[PeerAddress, ...], _valid_for: object
 ) -> PeerAddress | None:
     """Caches the lookup until `_valid_for` changes: nodes may announce host names, and resolving one can take
     seconds.
     """
-    return redis.member_named(host, port, members)
+    return redis.find_member(host, port, members)
 
 
-class Connection(redis.Connection):
+class ClusterConnection(redis.RedisConnection):
     """A connection to one node."""
 
     in_cluster = True
@@ -75,12 +82,12 @@ class Connection(redis.Connection):
         timeout_s: float,
         members: tuple[PeerAddress, ...],
         login: Login | None = None,
-        tls: Tls | None = None,
+        tls: TlsSettings | None = None,
     ) -> None:
         """Connects to one node and logs in. Raises NotSent."""
         super().__init__(member, timeout_s, login, tls)
         self._host, self._members = member.host, members
-        self._open = partial(Connection, members=members, login=login, tls=tls)
+        self._open = partial(ClusterConnection, members=members, login=login, tls=tls)
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
         """Runs `command` on at most one node. Raises ClientError, after closing the connection."""
@@ -93,18 +100,18 @@ class Connection(redis.Connection):
         host, _, port = endpoint.rpartition(":")
         if code not in ("MOVED", "ASK") or not port.isdigit():
             return reply
-        target = _member_at(host, int(port), self._members, self._host)
+        target = _find_announced_member(host, int(port), self._members, self._host)
         if target is None:
             return Reply(hiredis.ReplyError(f"NOTMEMBER slot {slot} is at {endpoint}, which is not a member"))
         if code == "MOVED":
             return Reply(hiredis.ReplyError(f"MOVED {slot} {target.host}:{target.client_port}"))
         try:
-            return self._ask_importer(target, command, deadline)
+            return self._send_to_importer(target, command, deadline)
         except ClientError:
             self.close()
             raise
 
-    def _ask_importer(self, target: PeerAddress, command: tuple[str, ...], deadline: float) -> Reply:
+    def _send_to_importer(self, target: PeerAddress, command: tuple[str, ...], deadline: float) -> Reply:
         """Sends the command to the node that imports its slot."""
         with closing(self._open(target, _left_s(deadline))) as importer:
             try:
@@ -112,7 +119,7 @@ class Connection(redis.Connection):
             except Indefinite as error:
                 raise NotSent(f"{target.name} did not answer ASKING: {error}") from error
             # A second redirect is not followed from here, or two nodes could pass it back and forth.
-            reply = redis.Connection.request(importer, command, _left_s(deadline))
+            reply = redis.RedisConnection.request(importer, command, _left_s(deadline))
         return reply._replace(answered_by=target)
 
 
@@ -137,7 +144,7 @@ class SlotMap:
         self._clock = clock
         self._source: PeerAddress | None = None
         """The member that is asked for the map."""
-        self._connection: Connected | None = None
+        self._connection: MemberConnection | None = None
         self._poll_at = self._back_home_at = 0.0
         self._ranges: list[tuple[int, int, PeerAddress | None]] = []
 
@@ -151,11 +158,11 @@ class SlotMap:
         source = self._source
         try:
             self._connection = self._connection or self._connect(source, self._timeout_s)
-            self._take(source, self._connection.request(("CLUSTER", "SLOTS"), self._timeout_s).value)
+            self._store_slots(source, self._connection.request(("CLUSTER", "SLOTS"), self._timeout_s).value)
         except ClientError:
             self.close()
             self._source = self._members[(self._members.index(source) + 1) % len(self._members)]
-            self._back_home_at = self._clock() + BACK_HOME_S
+            self._back_home_at = self._clock() + RETURN_HOME_AFTER_S
         self._poll_at = self._clock() + redis.POLL_EVERY_S
         return home
 
@@ -171,23 +178,27 @@ class SlotMap:
             self._connection.close()
             self._connection = None
 
-    def _take(self, source: PeerAddress, slots: Any) -> None:
+    def _store_slots(self, source: PeerAddress, slots: Any) -> None:
         if isinstance(slots, list):
             ranges = (
-                (first, last, _member_at(host.decode() if host else "", port, self._members, source.host))
+                (
+                    first,
+                    last,
+                    _find_announced_member(host.decode() if host else "", port, self._members, source.host),
+                )
                 for first, last, (host, port, *_), *_ in slots
             )
             self._ranges = sorted(ranges, key=lambda slot_range: slot_range[0])
 
 
-def _connecting(config: LoadConfig, login: Login | None) -> Connect:
-    return partial(Connection, members=config.members, login=login, tls=tls_of(config))
+def _make_connect(config: LoadConfig, login: Login | None) -> Connect:
+    return partial(ClusterConnection, members=config.members, login=login, tls=get_tls_settings(config))
 
 
-def _guide(config: LoadConfig, connect: Connect) -> SlotMap:
+def _make_selector(config: LoadConfig, connect: Connect) -> SlotMap:
     return SlotMap(config.members, connect, config.operation_timeout_ms / 1000)
 
 
-DIALECT: Final = Dialect(
-    redis.DIALECT.operations, _connecting, guide=_guide, sent_again=("MOVED", "TRYAGAIN")
+DRIVER: Final = Driver(
+    redis.DRIVER.operations, _make_connect, guide=_make_selector, transient_errors=("MOVED", "TRYAGAIN")
 )

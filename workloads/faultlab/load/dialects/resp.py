@@ -12,7 +12,7 @@ import hiredis
 
 from faultlab.load.dialects.contract import Indefinite
 from faultlab.load.dialects.tcp import TcpConnection
-from faultlab.load.dialects.tls import Tls
+from faultlab.load.dialects.tls import TlsSettings
 
 
 class NotResp(Indefinite):
@@ -26,21 +26,21 @@ class NotResp(Indefinite):
 class RespConnection(TcpConnection):
     """A connection that sends one RESP command at a time and waits for the reply."""
 
-    def __init__(self, host: str, port: int, timeout_s: float, tls: Tls | None = None) -> None:
+    def __init__(self, host: str, port: int, timeout_s: float, tls: TlsSettings | None = None) -> None:
         super().__init__(host, port, timeout_s, tls)
         self._reader = hiredis.Reader(replyError=hiredis.ReplyError)
 
     def exchange(self, command: tuple[str, ...], deadline: float) -> Any:
         """Sends a command and parses the reply; an error reply is returned, not raised. Raises Indefinite."""
         self.send(hiredis.pack_command(command), deadline)
-        return self._answer(deadline)
+        return self._read_reply(deadline)
 
     def pipeline(self, commands: Sequence[tuple[str, ...]], deadline: float) -> list[Any]:
         """Like `exchange`, for several commands that are sent together."""
         self.send(b"".join(map(hiredis.pack_command, commands)), deadline)
-        return [self._answer(deadline) for _ in commands]
+        return [self._read_reply(deadline) for _ in commands]
 
-    def _answer(self, deadline: float) -> Any:
+    def _read_reply(self, deadline: float) -> Any:
         received = b""
         try:
             while (reply := self._reader.gets()) is False:

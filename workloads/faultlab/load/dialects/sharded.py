@@ -9,10 +9,10 @@ offered twice, and nobody could tell how much of the load was served.
 from typing import Final
 
 from faultlab.load.dialects import faultlab
-from faultlab.load.dialects.contract import Dialect
+from faultlab.load.dialects.contract import Driver
 
-DIALECT: Final = Dialect(
+DRIVER: Final = Driver(
     ("read", "write", "cas", "delete", "append", "incr"),
-    faultlab.DIALECT.connect,
-    sent_again=("MOVED", "NOTLEADER", "TRYAGAIN"),
+    faultlab.DRIVER.connect,
+    transient_errors=("MOVED", "NOTLEADER", "TRYAGAIN"),
 )

@@ -3,6 +3,6 @@
 from typing import Final
 
 from faultlab.load.dialects import faultlab
-from faultlab.load.dialects.contract import Dialect
+from faultlab.load.dialects.contract import Driver
 
-DIALECT: Final = Dialect(("read", "order", "cancel"), faultlab.DIALECT.connect)
+DRIVER: Final = Driver(("read", "order", "cancel"), faultlab.DRIVER.connect)

@@ -3,11 +3,11 @@
 import socket
 import time
 
-from faultlab.contract.addresses import host_port
-from faultlab.load.dialects.addresses import to_dial
+from faultlab.contract.addresses import format_host_port
+from faultlab.load.dialects.addresses import resolve_host
 from faultlab.load.dialects.contract import Gone, Indefinite, NotSent
-from faultlab.load.dialects.tls import Tls, secured
-from faultlab.load.dialects.wires import wire_of
+from faultlab.load.dialects.tls import TlsSettings, start_tls
+from faultlab.load.dialects.wires import wrap_socket
 
 
 class TcpConnection:
@@ -16,10 +16,10 @@ class TcpConnection:
     Deadlines are values of `time.monotonic()`.
     """
 
-    def __init__(self, host: str, port: int, timeout_s: float, tls: Tls | None = None) -> None:
+    def __init__(self, host: str, port: int, timeout_s: float, tls: TlsSettings | None = None) -> None:
         deadline = time.monotonic() + timeout_s
-        host = to_dial(host)
-        self.address = host_port(host, port)
+        host = resolve_host(host)
+        self.address = format_host_port(host, port)
         try:
             connected = socket.create_connection((host, port), timeout=timeout_s)
         except socket.gaierror as error:
@@ -27,23 +27,23 @@ class TcpConnection:
         except OSError as error:
             raise NotSent(f"connect to {self.address}: {error}") from error
         connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._wire = wire_of(connected)
+        self._wire = wrap_socket(connected)
         if tls is not None:
-            self._wire = secured(self._wire, tls, host, self.address, deadline)
+            self._wire = start_tls(self._wire, tls, host, self.address, deadline)
 
     def send(self, data: bytes, deadline: float) -> None:
         """Sends all of the data. Raises Indefinite if some of it may not have been sent."""
         try:
             self._wire.send(data, deadline)
         except OSError as error:
-            raise _indefinite(error) from error
+            raise _to_indefinite(error) from error
 
-    def receive(self, deadline: float, at_most: int = 65536) -> bytes:
+    def receive(self, deadline: float, max_bytes: int = 65536) -> bytes:
         """Receives at least one byte, or raises Indefinite."""
         try:
-            received = self._wire.receive(at_most, deadline)
+            received = self._wire.receive(max_bytes, deadline)
         except OSError as error:
-            raise _indefinite(error) from error
+            raise _to_indefinite(error) from error
         if not received:
             raise Indefinite("the member closed the connection before it answered")
         return received
@@ -52,7 +52,7 @@ class TcpConnection:
         self._wire.close()
 
 
-def _indefinite(error: OSError) -> Indefinite:
+def _to_indefinite(error: OSError) -> Indefinite:
     if isinstance(error, TimeoutError):
         return Indefinite("no answer within the operation's timeout")
     return Indefinite(f"{type(error).__name__}: {error}")

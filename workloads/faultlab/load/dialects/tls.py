@@ -13,26 +13,26 @@ from faultlab.load.dialects.wires import Wire
 if TYPE_CHECKING:
     import ssl
 
-CHUNK: Final = 65536
+RECEIVE_BYTES: Final = 65536
 
 
-class Tls(NamedTuple):
+class TlsSettings(NamedTuple):
     """How servers are verified; see `LoadConfig.ca_file` and `server_name`."""
 
     ca_file: str
     server_name: str | None = None
 
 
-def tls_of(config: LoadConfig) -> Tls | None:
-    return Tls(config.ca_file, config.server_name) if config.ca_file else None
+def get_tls_settings(config: LoadConfig) -> TlsSettings | None:
+    return TlsSettings(config.ca_file, config.server_name) if config.ca_file else None
 
 
-def secured(wire: Wire, tls: Tls, host: str, address: str, deadline: float) -> Wire:
+def start_tls(wire: Wire, tls: TlsSettings, host: str, address: str, deadline: float) -> Wire:
     """Performs the TLS handshake with the server at `address`. Raises NotSent, after closing the wire."""
     import ssl
 
     try:
-        return TlsWire(wire, _context(tls.ca_file), tls.server_name or host, deadline)
+        return TlsWire(wire, _create_context(tls.ca_file), tls.server_name or host, deadline)
     except Misconfigured:
         wire.close()
         raise
@@ -48,7 +48,7 @@ def secured(wire: Wire, tls: Tls, host: str, address: str, deadline: float) -> W
 
 
 @lru_cache(maxsize=4)
-def _context(ca_file: str) -> "ssl.SSLContext":
+def _create_context(ca_file: str) -> "ssl.SSLContext":
     import ssl
 
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -82,10 +82,10 @@ class TlsWire:
         self._session.write(data)
         self._flush(deadline)
 
-    def receive(self, at_most: int, deadline: float) -> bytes:
+    def receive(self, max_bytes: int, deadline: float) -> bytes:
         while True:
             try:
-                return self._session.read(at_most)
+                return self._session.read(max_bytes)
             except self._wants_more:
                 if not self._fill(deadline):
                     return b""
@@ -100,4 +100,4 @@ class TlsWire:
     def _fill(self, deadline: float) -> bool:
         """Sends what is pending and waits for more; False if the peer has closed."""
         self._flush(deadline)
-        return self._incoming.write(self._wire.receive(CHUNK, deadline)) > 0
+        return self._incoming.write(self._wire.receive(RECEIVE_BYTES, deadline)) > 0

@@ -13,7 +13,7 @@ import socket
 import time
 from typing import Any, Final, Protocol
 
-SHORTEST_S: Final = 0.001
+MIN_TIMEOUT_S: Final = 0.001
 
 
 class Wire(Protocol):
@@ -21,14 +21,14 @@ class Wire(Protocol):
 
     def send(self, data: bytes, deadline: float) -> None: ...
 
-    def receive(self, at_most: int, deadline: float) -> bytes:
+    def receive(self, max_bytes: int, deadline: float) -> bytes:
         """Receives the next bytes; empty if the peer has closed."""
         ...
 
     def close(self) -> None: ...
 
 
-def wire_of(connected: socket.socket) -> Wire:
+def wrap_socket(connected: socket.socket) -> Wire:
     """Wraps the socket in the fastest available wire."""
     if type(connected).__module__.startswith("gevent"):
         return HubWire(connected)
@@ -42,12 +42,12 @@ class BlockingWire:
         self._socket = connected
 
     def send(self, data: bytes, deadline: float) -> None:
-        self._socket.settimeout(max(deadline - time.monotonic(), SHORTEST_S))
+        self._socket.settimeout(max(deadline - time.monotonic(), MIN_TIMEOUT_S))
         self._socket.sendall(data)
 
-    def receive(self, at_most: int, deadline: float) -> bytes:
-        self._socket.settimeout(max(deadline - time.monotonic(), SHORTEST_S))
-        return self._socket.recv(at_most)
+    def receive(self, max_bytes: int, deadline: float) -> bytes:
+        self._socket.settimeout(max(deadline - time.monotonic(), MIN_TIMEOUT_S))
+        return self._socket.recv(max_bytes)
 
     def close(self) -> None:
         self._socket.close()
@@ -66,11 +66,11 @@ class HubWire:
         self._socket.setblocking(False)
         self._readable: Any = self._hub.loop.io(self._socket.fileno(), 1)
         self._timer: Any = None
-        self._rings = float("inf")
+        self._timer_fires_at = float("inf")
         """When the timer fires."""
         self._deadline = 0.0
         """The deadline of the current wait; infinite between waits."""
-        self._late = False
+        self._timed_out = False
         self._closed = False
 
     def send(self, data: bytes, deadline: float) -> None:
@@ -81,11 +81,11 @@ class HubWire:
             except BlockingIOError:
                 self._wait(self._hub.loop.io(self._socket.fileno(), 2), deadline)
 
-    def receive(self, at_most: int, deadline: float) -> bytes:
+    def receive(self, max_bytes: int, deadline: float) -> bytes:
         while True:
             self._wait(self._readable, deadline)
             try:
-                return self._socket.recv(at_most)
+                return self._socket.recv(max_bytes)
             except BlockingIOError:
                 continue
 
@@ -100,22 +100,22 @@ class HubWire:
 
     def _wait(self, watcher: Any, deadline: float) -> None:
         self._deadline = deadline
-        if self._timer is None or deadline < self._rings:
+        if self._timer is None or deadline < self._timer_fires_at:
             self._set_timer()
         self._hub.wait(watcher)
         self._deadline = float("inf")
-        if self._late:
+        if self._timed_out:
             raise TimeoutError
 
     def _set_timer(self) -> None:
         """Starts a timer that rechecks the deadline when it fires, since most replies arrive much earlier."""
         if self._timer is not None:
             self._timer.close()
-        self._rings = self._deadline
-        self._timer = self._hub.loop.timer(max(self._deadline - time.monotonic(), SHORTEST_S))
-        self._timer.start(self._ring)
+        self._timer_fires_at = self._deadline
+        self._timer = self._hub.loop.timer(max(self._deadline - time.monotonic(), MIN_TIMEOUT_S))
+        self._timer.start(self._on_timer)
 
-    def _ring(self) -> None:
+    def _on_timer(self) -> None:
         """Handles the timer. Runs in the hub, so it must not block."""
         self._timer.close()
         self._timer = None
@@ -124,7 +124,7 @@ class HubWire:
         if self._deadline > time.monotonic():
             self._set_timer()
             return
-        self._late = True
+        self._timed_out = True
         # Wakes any task that waits for the socket.
         with contextlib.suppress(OSError):
             self._socket.shutdown(socket.SHUT_RDWR)

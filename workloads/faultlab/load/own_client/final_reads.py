@@ -15,39 +15,39 @@ from typing import Any, Final, Protocol
 
 from faultlab.history.operations import Operation
 from faultlab.intervals import Intervals
-from faultlab.load.client import Client
-from faultlab.load.final_read import TRIES, Together
+from faultlab.load.client import LoadClient
+from faultlab.load.final_read import MAX_FAILURES_IN_A_ROW, TaskRunner
 from faultlab.load.own_client.workloads import ClientRegisters, ClientTransactions, Queues, Sets, poll_from
 from faultlab.load.workloads.contract import READ, Invocation
 
-PARTS: Final = 3
+TIME_SLICES: Final = 3
 """The time limit is divided into this many slices.
 
 One read may take a slice, and the last slice shows how the store ended.
 """
 FIRST_PAUSE_S: Final = 0.1
-MOST_ROUNDS: Final = 15
+MAX_ROUNDS: Final = 15
 """Approximately the most rounds: the pause between rounds doubles up to the time limit divided by this."""
 
-Ask = Callable[[Invocation], Any]
+ReadFunction = Callable[[Invocation], Any]
 """Performs a read at one member, and returns its result. Raises `ReadFailed`."""
 
 
-class Unanswered(Exception):
+class ReadFailed(Exception):
     """The read failed, or the time is over."""
 
 
-class Audit(Protocol):
+class WriteTracker(Protocol):
     """Knows the acknowledged writes, and what each member has shown of them."""
 
-    def look(self, member: str, ask: Ask) -> None:
+    def check_member(self, member: str, ask: ReadFunction) -> None:
         """Reads at one member whatever it has not yet been seen to have."""
 
-    def is_content_with(self, member: str) -> bool:
+    def has_all_writes(self, member: str) -> bool:
         """Returns whether the member has shown every acknowledged write."""
 
 
-class _Keys:
+class _KeyTracker:
     """Tracks keys that one read shows completely: a set, registers, and groups of lists."""
 
     def __init__(self, tests: Mapping[Invocation, Callable[[Any], bool]]) -> None:
@@ -55,7 +55,7 @@ class _Keys:
         self._tests = tests
         self._whole: defaultdict[str, dict[Invocation, bool]] = defaultdict(dict)
 
-    def look(self, member: str, ask: Ask) -> None:
+    def check_member(self, member: str, ask: ReadFunction) -> None:
         is_complete = self._whole[member]
         # What one member lacks is read again at all members: a deposed leader may yet drop it too.
         incomplete: set[Invocation] = set()
@@ -66,20 +66,20 @@ class _Keys:
         for read in reads or list(is_complete)[:1]:  # One read shows that the member still replies.
             is_complete[read] = self._tests[read](ask(read))
 
-    def is_content_with(self, member: str) -> bool:
+    def has_all_writes(self, member: str) -> bool:
         return sum(self._whole[member].values()) == len(self._tests)
 
 
-def _set(operations: Iterable[Operation]) -> Audit:
+def _track_set(operations: Iterable[Operation]) -> WriteTracker:
     added = Intervals()
     for operation in operations:
         if operation.f == "add" and operation.outcome == "ok":
             added.add(operation.value)
     read = Invocation(READ, Sets.type, None, Sets.type)
-    return _Keys({read: lambda result: not added - Intervals(result["ranges"])})
+    return _KeyTracker({read: lambda result: not added - Intervals(result["ranges"])})
 
 
-def _registers(operations: Iterable[Operation]) -> Audit:
+def _track_registers(operations: Iterable[Operation]) -> WriteTracker:
     """Returns the tracker for registers.
 
     A value is current unless an acknowledged write began after its own ended.
@@ -95,10 +95,10 @@ def _registers(operations: Iterable[Operation]) -> Audit:
     for key, start_ns in latest_ns.items():
         current_values = {value for value, end_ns in ends_ns[key].items() if end_ns >= start_ns}
         tests[Invocation(READ, key, None, ClientRegisters.type)] = current_values.__contains__
-    return _Keys(tests)
+    return _KeyTracker(tests)
 
 
-def _lists(operations: Iterable[Operation]) -> Audit:
+def _track_lists(operations: Iterable[Operation]) -> WriteTracker:
     appended: defaultdict[str, set[str]] = defaultdict(set)
     for txn in (op for op in operations if op.is_write and op.outcome == "ok"):
         appended[str(txn.key)].update(value for f, _, value in txn.result if f == "append")
@@ -107,10 +107,10 @@ def _lists(operations: Iterable[Operation]) -> Audit:
         return values <= set(chain.from_iterable(entries for _, _, entries in steps))
 
     reads = {key: Invocation(READ, key, None, ClientTransactions.type) for key in appended}
-    return _Keys({reads[key]: partial(contains_all, values) for key, values in appended.items()})
+    return _KeyTracker({reads[key]: partial(contains_all, values) for key, values in appended.items()})
 
 
-class _Queue:
+class _QueueTracker:
     """Drains the queue. What one member has delivered, no other has to."""
 
     def __init__(self, operations: Iterable[Operation]) -> None:
@@ -122,17 +122,17 @@ class _Queue:
                 dequeued.add(operation.result)
         self._missing = enqueued - dequeued
 
-    def look(self, member: str, ask: Ask) -> None:
+    def check_member(self, member: str, ask: ReadFunction) -> None:
         del member
         while (value := ask(Invocation("dequeue", Queues.type, None, Queues.type))) is not None:
             self._missing.discard(value)
 
-    def is_content_with(self, member: str) -> bool:
+    def has_all_writes(self, member: str) -> bool:
         del member
         return not self._missing
 
 
-class _Logs:
+class _LogTracker:
     """Reads each log from its beginning once, and then only its end and where messages are missing."""
 
     def __init__(self, operations: Iterable[Operation]) -> None:
@@ -145,7 +145,7 @@ class _Logs:
         self._unseen: dict[tuple[str, str], set[int]] = {}
         self._read_up_to: defaultdict[tuple[str, str], int] = defaultdict(int)
 
-    def look(self, member: str, ask: Ask) -> None:
+    def check_member(self, member: str, ask: ReadFunction) -> None:
         for key, sent in self._sent.items():
             log = member, key
             # What one member lacks is read again at all members: a deposed leader may yet drop it too.
@@ -162,21 +162,21 @@ class _Logs:
                 self._read_up_to[log] = max(offset, self._read_up_to[log])
             self._lacking[key][member] = set(unseen)
 
-    def is_content_with(self, member: str) -> bool:
+    def has_all_writes(self, member: str) -> bool:
         return not any(self._lacking[key].get(member, sent) for key, sent in self._sent.items())
 
 
-AUDITS: Final[Mapping[str, Callable[[Iterable[Operation]], Audit]]] = {
-    "set": _set,
-    "register": _registers,
-    "queue": _Queue,
-    "log": _Logs,
-    "list-append": _lists,
+TRACKERS: Final[Mapping[str, Callable[[Iterable[Operation]], WriteTracker]]] = {
+    "set": _track_set,
+    "register": _track_registers,
+    "queue": _QueueTracker,
+    "log": _LogTracker,
+    "list-append": _track_lists,
 }
 """The trackers' constructors, by workload. Each takes the operations so far, in any order."""
 
 
-class Rounds:
+class FinalReadRounds:
     """Reads at all members in rounds, until a tracker finds nothing missing.
 
     Times are nanoseconds of `clock`.
@@ -184,8 +184,8 @@ class Rounds:
 
     def __init__(
         self,
-        audit: Audit,
-        clients: Mapping[str, Client],
+        audit: WriteTracker,
+        clients: Mapping[str, LoadClient],
         limit_s: float,
         *,
         sleep: Callable[[float], None],
@@ -205,17 +205,19 @@ class Rounds:
         """The members that answered nothing in the last time slice."""
         return [member for member in self._clients if self._answered_ns.get(member, -1) < self.last_part_ns]
 
-    def run(self, together: Together) -> None:
+    def run(self, together: TaskRunner) -> None:
         """Returns once all members that answer show every write, or the time is over."""
-        slice_ns = int(self._limit_s * 1e9 / PARTS)
+        slice_ns = int(self._limit_s * 1e9 / TIME_SLICES)
         for number, pause_s in enumerate(self._pauses(), 1):
             round_ns = self._clock()
-            together([partial(self._look, member) for member in self._clients])
+            together([partial(self._check_member, member) for member in self._clients])
             now_ns = self._clock()
             self.last_part_ns = max(self.began_ns, min(round_ns, now_ns - slice_ns))
             answering = self._clients.keys() - self.silent
-            has_waited = not self.silent or number >= TRIES or now_ns - self.began_ns >= slice_ns
-            if answering and has_waited and all(map(self._audit.is_content_with, answering)):
+            has_waited = (
+                not self.silent or number >= MAX_FAILURES_IN_A_ROW or now_ns - self.began_ns >= slice_ns
+            )
+            if answering and has_waited and all(map(self._audit.has_all_writes, answering)):
                 return
             if now_ns + int(pause_s * 1e9) >= self._deadline_ns:
                 return
@@ -225,18 +227,18 @@ class Rounds:
         pause_s = FIRST_PAUSE_S
         while True:
             yield pause_s
-            pause_s = min(2 * pause_s, self._limit_s / MOST_ROUNDS)
+            pause_s = min(2 * pause_s, self._limit_s / MAX_ROUNDS)
 
-    def _look(self, member: str) -> None:
+    def _check_member(self, member: str) -> None:
         def perform_read(read: Invocation) -> Any:
             began_ns = self._clock()
             if began_ns >= self._deadline_ns:
-                raise Unanswered
+                raise ReadFailed
             result = self._clients[member].perform(read, None)
             if result.type != "ok":
-                raise Unanswered
+                raise ReadFailed
             self._answered_ns[member] = began_ns
             return result.value
 
-        with suppress(Unanswered):
-            self._audit.look(member, perform_read)
+        with suppress(ReadFailed):
+            self._audit.check_member(member, perform_read)

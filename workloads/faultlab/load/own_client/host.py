@@ -36,21 +36,21 @@ from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from typing import Any, Final
 
-from faultlab.load.own_client.results import LONGEST_TEXT, Mistake, checked
-from faultlab.load.service.assertions import failed_assertion
+from faultlab.load.own_client.results import MAX_TEXT_LENGTH, ClientContractError, validate_result
+from faultlab.load.service.assertions import find_failed_assertion
 
 CLOSE_TIMEOUT_S: Final = 5.0
 LAST_CLOSE_S: Final = 2.0
 """How long clients may take to close before the process ends."""
-MOST_TRACEBACKS: Final = 50
+MAX_TRACEBACKS: Final = 50
 _BASE_CLASSES: Final = "faultlab.client"
 
 
-class _Late(Exception):
+class _CallTimedOut(Exception):
     """A coroutine was cancelled at its timeout."""
 
 
-class Host:
+class ClientHost:
     """Loads the user's `Client` class, and serves one instance of it for each connection from the load."""
 
     def __init__(self, file: Path, root: Path, misses: Callable[[], Any]) -> None:
@@ -74,22 +74,24 @@ class Host:
         try:
             loader.exec_module(module)
         except BaseException as error:
-            raise Mistake(self._describe("the import", error)) from error
+            raise ClientContractError(self._describe("the import", error)) from error
         self._class = getattr(module, "Client", None)
         if not inspect.isclass(self._class):
-            raise Mistake(f"{self._file.name} has no class Client: give your class that name")
+            raise ClientContractError(f"{self._file.name} has no class Client: give your class that name")
         if not _accepts(self._class, 0):
-            raise Mistake("the lab calls Client() without arguments: connect in open(self, member, members)")
+            raise ClientContractError(
+                "the lab calls Client() without arguments: connect in open(self, member, members)"
+            )
         for method, parameters in {**optional, **required}.items():
             signature = f"{method}({', '.join(['self', *parameters])})"
             function = getattr(self._class, method, None)
             if not callable(function) or getattr(function, "__module__", "") == _BASE_CLASSES:
                 if method in required:
-                    raise Mistake(f"Client has no method {method}: write def {signature}")
+                    raise ClientContractError(f"Client has no method {method}: write def {signature}")
                 continue
             has_self = inspect.isfunction(inspect.getattr_static(self._class, method))
             if not _accepts(function, has_self + len(parameters)):
-                raise Mistake(
+                raise ClientContractError(
                     f"Client.{method} has other parameters than the lab passes: write def {signature}"
                 )
             self.methods.append(method)
@@ -143,25 +145,25 @@ class Host:
             call_arguments = [TimeoutError("timed out")]
         result = getattr(client, method)(*call_arguments)
         if inspect.isasyncgen(result) and method in ("read", "poll"):
-            result = _listed(result)
+            result = _collect_async(result)
         if inspect.isawaitable(result):
             result = self._wait(result, timeout_s)
-        return checked(method, arguments, result)
+        return validate_result(method, arguments, result)
 
     def _wait(self, result: Awaitable[Any], timeout_s: float) -> Any:
-        future = asyncio.run_coroutine_threadsafe(_outcome(result), self._loop)
+        future = asyncio.run_coroutine_threadsafe(_await_outcome(result), self._loop)
         if not concurrent.futures.wait([future], timeout_s).done:
             future.cancel()
-            raise _Late
+            raise _CallTimedOut
         value, error = future.result()
         if error is not None:
             raise error
         return value
 
     def _classify(self, client: Any, method: str, error: BaseException, timeout_s: float) -> tuple[str, Any]:
-        if isinstance(error, Mistake):
+        if isinstance(error, ClientContractError):
             return "mistake", str(error)
-        if isinstance(error, _Late):
+        if isinstance(error, _CallTimedOut):
             return "unknown", f"{method} did not return within {timeout_s:g} s"
         if assertion := self._find_assertion(method, error):
             return "assertion", assertion
@@ -182,7 +184,7 @@ class Host:
             for inner_error in error.exceptions:
                 if assertion := self._find_assertion(method, inner_error):
                     return assertion
-        code = failed_assertion(error, self._is_own)
+        code = find_failed_assertion(error, self._is_own)
         if code is None:
             return None
         _, location = self._locate(error)
@@ -206,7 +208,7 @@ class Host:
         path, location = self._locate(error)
         where = f" ({location})" if location else ""
         kind = f"{type(error).__name__} in {during}{where}"
-        if kind not in self._logged and len(self._logged) < MOST_TRACEBACKS:
+        if kind not in self._logged and len(self._logged) < MAX_TRACEBACKS:
             self._logged.add(kind)
             print("".join(traceback.format_exception(error)), end="", file=sys.stderr)
         message = _get_message(error)
@@ -236,11 +238,11 @@ def _find_shadowed_package(error: BaseException, file_name: str) -> str | None:
 
 def _get_message(error: BaseException) -> str:
     with suppress(Exception):
-        return str(error)[:LONGEST_TEXT]
+        return str(error)[:MAX_TEXT_LENGTH]
     return ""
 
 
-async def _outcome(result: Awaitable[Any]) -> tuple[Any, BaseException | None]:
+async def _await_outcome(result: Awaitable[Any]) -> tuple[Any, BaseException | None]:
     """Returns (result, None) or (None, error), because a SystemExit that left the task would end the loop for
     all.
     """
@@ -250,7 +252,7 @@ async def _outcome(result: Awaitable[Any]) -> tuple[Any, BaseException | None]:
         return None, error
 
 
-async def _listed(values: Any) -> list[Any]:
+async def _collect_async(values: Any) -> list[Any]:
     return [value async for value in values]
 
 
@@ -276,10 +278,10 @@ def _watch_files(left_behind: str, file: Path, root: Path) -> Callable[[], Any]:
     import msgspec
 
     from faultlab.contract.locustfile.left_behind import read_left_behind
-    from faultlab.load.service.errors import Source
+    from faultlab.load.service.errors import UserCode
     from faultlab.load.service.file_watch import FileWatch
 
-    watch = FileWatch(read_left_behind(left_behind), Source(file, root))
+    watch = FileWatch(read_left_behind(left_behind), UserCode(file, root))
     watch.install()
     return lambda: msgspec.to_builtins(watch.misses())
 
@@ -295,11 +297,11 @@ def main() -> None:
     file, root = Path(settings["file"]), Path(settings["root"])
     misses = _watch_files(settings["leftBehind"], file, root)
     sys.path[:0] = settings["path"]
-    host = Host(file, root, misses)
+    host = ClientHost(file, root, misses)
     with suppress(ConnectionError):
         try:
             host.load(settings["required"], settings["optional"])
-        except Mistake as mistake:
+        except ClientContractError as mistake:
             send(control, "mistake", [str(mistake), misses()])
         else:
             send(control, "ok", [host.methods, misses()])

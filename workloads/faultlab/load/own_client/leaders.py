@@ -9,33 +9,33 @@ from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from typing import Final
 
-from faultlab.contract.addresses import bare_host, host_port
+from faultlab.contract.addresses import bare_host, format_host_port
 from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects import addresses
 from faultlab.load.dialects.contract import ClientError, Connect
 
 INTERVAL_S: Final = 0.2
 AFTER_ERROR_S: Final = 0.5
-REMEMBERED_S: Final = 2.0
+VIEW_TTL_S: Final = 2.0
 """One failed call says nothing about the leader, so the previous reply counts for this long."""
 
 
-def member_named(answer: str, members: Sequence[PeerAddress]) -> str | None:
+def resolve_pod_name(address: str, members: Sequence[PeerAddress]) -> str | None:
     """Returns the pod that `kafka-0`, `kafka-0.kafka:9092` or `10.0.0.7:9092` means; None if none."""
-    without_port = bare_host(answer.rpartition(":")[0] or answer)
+    without_port = bare_host(address.rpartition(":")[0] or address)
     for matches_port in (True, False):  # Members on one machine differ only by their ports.
         for member in members:
-            name, host = addresses.pod_name(member), addresses.current(member.host) or ""
-            if matches_port and answer in (name, host_port(host, member.client_port)):
+            name, host = addresses.pod_name(member), addresses.current_address(member.host) or ""
+            if matches_port and address in (name, format_host_port(host, member.client_port)):
                 return name
             if not matches_port and (
-                host in (answer, without_port) or name == without_port.partition(".")[0]
+                host in (address, without_port) or name == without_port.partition(".")[0]
             ):
                 return name
     return None
 
 
-class Leaders:
+class LeaderViews:
     """Each member's view of who leads."""
 
     def __init__(
@@ -56,24 +56,26 @@ class Leaders:
 
         Members without a recent reply are left out.
         """
-        oldest = min(time.monotonic(), self._ended_at) - REMEMBERED_S - self._timeout_s
+        oldest = min(time.monotonic(), self._ended_at) - VIEW_TTL_S - self._timeout_s
         return {
             member: leader for member, (leader, replied_at) in self._answers.items() if replied_at >= oldest
         }
 
-    def watch(self, member: PeerAddress, goes_on: Callable[[], bool], sleep: Callable[[float], None]) -> None:
+    def watch(
+        self, member: PeerAddress, should_continue: Callable[[], bool], sleep: Callable[[float], None]
+    ) -> None:
         """Polls one member for as long as `should_continue` returns True."""
-        while goes_on():
+        while should_continue():
             with suppress(ClientError), closing(self._connect(member, self._timeout_s)) as connection:
-                while goes_on():
+                while should_continue():
                     reply = connection.request(("leader",), self._timeout_s).value
                     if isinstance(reply, Exception):
                         break
-                    leader = member_named(reply, self._members) if reply else None
+                    leader = resolve_pod_name(reply, self._members) if reply else None
                     self._answers[addresses.pod_name(member)] = leader, time.monotonic()
                     sleep(INTERVAL_S)
             # What a member said before it crashed must not count as its view after the restart.
-            if goes_on() and self._is_down(member):
+            if should_continue() and self._is_down(member):
                 self._answers.pop(addresses.pod_name(member), None)
             sleep(AFTER_ERROR_S)
         self._ended_at = min(time.monotonic(), self._ended_at)

@@ -4,13 +4,13 @@ import logging
 from pathlib import Path
 from typing import Any, Final
 
-from faultlab.contract.own_client import LOG_FILE, LONGEST_LOG
+from faultlab.contract.own_client import LOG_FILE, MAX_LOG_BYTES
 from faultlab.load.service.masking import SECRETS
 
-_CUT: Final = b"The log is full, and later lines are dropped.\n"
+_LOG_FULL_NOTICE: Final = b"The log is full, and later lines are dropped.\n"
 
 
-class _BoundedFile(logging.Handler):
+class _BoundedFileHandler(logging.Handler):
     """A log handler with a size limit. All processes of a load append to its file, a record at a time."""
 
     def __init__(self, path: Path) -> None:
@@ -19,16 +19,16 @@ class _BoundedFile(logging.Handler):
         self._file = path.open("ab", buffering=0)
 
     def emit(self, record: logging.LogRecord) -> None:
-        room = LONGEST_LOG - self._file.seek(0, 2)
+        room = MAX_LOG_BYTES - self._file.seek(0, 2)
         if room > 0:
             line = SECRETS.mask(self.format(record)).encode(errors="replace") + b"\n"
-            self._file.write(line if len(line) < room else line[:room] + b"\n" + _CUT)
+            self._file.write(line if len(line) < room else line[:room] + b"\n" + _LOG_FULL_NOTICE)
 
 
 def keep_log(data_dir: Path, web_ui: Any) -> None:
     """Writes this process's log to the file from now on. The process with Locust's page also serves it."""
     path = data_dir / LOG_FILE
-    logging.getLogger().addHandler(_BoundedFile(path))
+    logging.getLogger().addHandler(_BoundedFileHandler(path))
     if web_ui is not None:
         web_ui.app.add_url_rule(
             "/faultlab/log", "log", lambda: (path.read_bytes(), {"Content-Type": "text/plain; charset=utf-8"})

@@ -10,14 +10,14 @@ from faultlab.contract.locustfile.files import BadFiles
 from faultlab.contract.locustfile.left_behind import read_left_behind
 from faultlab.contract.own_client import CLIENT_WORKLOADS, SPEAKS
 from faultlab.load.service import own_file
-from faultlab.load.service.errors import Unusable
-from faultlab.load.service.masking import SECRETS, mask_output, placeholder_problem
+from faultlab.load.service.errors import LocustfileError
+from faultlab.load.service.masking import SECRETS, find_placeholder_problem, mask_output
 
 PACKAGES: list[str] = []
 """The folders with the client's requirements. Workers inherit them."""
 
 
-def problem_of(config: LoadConfig) -> str | None:
+def find_config_problem(config: LoadConfig) -> str | None:
     """Describes a setting that does not fit the user's own client; None if there is none."""
     client = config.own_client
     if client is None or config.speaks != SPEAKS or config.locustfile is not None:
@@ -51,8 +51,8 @@ def prepare(client: OwnClient, data_dir: Path) -> None:
     Raises Unusable.
     """
     code = client.code
-    if problem := placeholder_problem(code):
-        raise Unusable(problem.replace("locustfile", "client"))
+    if problem := find_placeholder_problem(code):
+        raise LocustfileError(problem.replace("locustfile", "client"))
     try:
         # Only the client's process gets the packages, so they cannot replace the load's own.
         own_file.prepare(replace(code, requirements=()), data_dir)
@@ -61,7 +61,7 @@ def prepare(client: OwnClient, data_dir: Path) -> None:
         SECRETS.learn_configuration(code, "", root, own_file.config_file(data_dir))
         mask_output()
     if code.requirements:
-        from faultlab.load.service.packages import folders_for  # Slow to import.
+        from faultlab.load.service.packages import install_missing  # Slow to import.
 
         os.environ.update({name: value for name, value in code.env.items() if name.startswith("PIP_")})
-        PACKAGES[:] = folders_for(code.requirements, code.index_url, data_dir / "packages", "client")
+        PACKAGES[:] = install_missing(code.requirements, code.index_url, data_dir / "packages", "client")

@@ -16,29 +16,29 @@ from typing import IO, Any, Final, NamedTuple
 import hiredis
 import msgspec
 
-from faultlab.contract.addresses import host_port
+from faultlab.contract.addresses import format_host_port
 from faultlab.contract.locustfile.left_behind import Miss
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.own_client import CLIENT_WORKLOADS, OPTIONAL_METHODS, ClientTrouble, FailedAssertion
+from faultlab.contract.own_client import CLIENT_WORKLOADS, OPTIONAL_METHODS, ClientProblem, FailedAssertion
 from faultlab.load.dialects import addresses
 from faultlab.load.dialects.contract import ClientError, Indefinite, NotSent, Reply
-from faultlab.load.dialects.wires import wire_of
-from faultlab.load.own_client.results import Mistake
+from faultlab.load.dialects.wires import wrap_socket
+from faultlab.load.own_client.results import ClientContractError
 from faultlab.load.service.masking import SECRETS
 
 log = logging.getLogger("faultlab.client")
 
 IMPORT_TIMEOUT_S: Final = 60.0
-SILENT_S: Final = 5.0
+MAX_SILENCE_S: Final = 5.0
 """A process that neither greets nor answers anybody for this long is stuck as a whole."""
-MOST_HANGING: Final = 300
+MAX_HANGING_CALLS: Final = 300
 """The limit on calls that the load has given up, and that still have a thread.
 
 One more replaces the process.
 """
 END_TIMEOUT_S: Final = 3.0
-LONGEST_ERROR: Final = 400
-LONGEST_LINE: Final = 65_536
+MAX_ERROR_LENGTH: Final = 400
+MAX_LINE_BYTES: Final = 65_536
 
 
 class ClientCode(NamedTuple):
@@ -55,16 +55,16 @@ class ClientCode(NamedTuple):
     """See `Locustfile.left_behind`; it must be well formed."""
 
 
-def shortened(text: str) -> str:
+def sanitize_text(text: str) -> str:
     """Returns a client's text shortened to one line, with its secrets masked."""
-    return " ".join(SECRETS.mask(text).encode(errors="replace").decode().split())[:LONGEST_ERROR]
+    return " ".join(SECRETS.mask(text).encode(errors="replace").decode().split())[:MAX_ERROR_LENGTH]
 
 
-class _Lines:
+class _JsonLinesSocket:
     """A socket that carries lines of JSON. Deadlines are values of `time.monotonic()`."""
 
     def __init__(self, connection: socket.socket) -> None:
-        self._wire = wire_of(connection)
+        self._wire = wrap_socket(connection)
 
     def send(self, message: Any, deadline: float) -> None:
         self._wire.send(msgspec.json.encode(message) + b"\n", deadline)
@@ -91,14 +91,14 @@ class ClientProcess:
     """
 
     def __init__(
-        self, code: ClientCode, members: Sequence[PeerAddress], on_trouble: Callable[[ClientTrouble], None]
+        self, code: ClientCode, members: Sequence[PeerAddress], on_trouble: Callable[[ClientProblem], None]
     ) -> None:
         self._code, self._members = code, members
         self.on_trouble = on_trouble
         self.on_assertion: Callable[[FailedAssertion], None] = lambda _: None
         self.methods: frozenset[str] = frozenset()
         """The names of the methods that the client has; known after `start`."""
-        self.connections: set[Connection] = set()
+        self.connections: set[ClientConnection] = set()
         """The connections that are open."""
         self.misses: tuple[Miss, ...] = ()
         """The unsent files that the client had asked for when an instance of it was last made."""
@@ -141,7 +141,7 @@ class ClientProcess:
             )
         self._output = threading.Thread(target=_log_output, args=(process.stdout,), daemon=True)
         self._output.start()
-        report = _Lines(control.dup())
+        report = _JsonLinesSocket(control.dup())
         try:
             kind, (value, misses) = report.receive(time.monotonic() + IMPORT_TIMEOUT_S)
             self.note_misses(misses)
@@ -155,7 +155,7 @@ class ClientProcess:
         self._process, self._control, self.heard_at = process, control, time.monotonic()
         if kind != "ok":
             self.stop()
-            raise Mistake(shortened(value))
+            raise ClientContractError(sanitize_text(value))
         self.methods = frozenset(value)
 
     def stop(self, timeout_s: float = END_TIMEOUT_S) -> None:
@@ -171,15 +171,15 @@ class ClientProcess:
         process.wait()
         output.join(END_TIMEOUT_S)
 
-    def connect(self, member: PeerAddress, timeout_s: float) -> "Connection":
+    def connect(self, member: PeerAddress, timeout_s: float) -> "ClientConnection":
         """Opens a new instance of the client. Raises NotSent."""
         # Drivers take longer to connect than to answer. This still fits `LoadConfig.longest_operation_s`.
         timeout_s = 3 * timeout_s + 2
-        own_address = host_port(addresses.to_dial(member.host), member.client_port)
-        hosts = ((addresses.current(peer.host), peer.client_port) for peer in self._members)
-        all_addresses = [host_port(host, port) for host, port in hosts if host is not None]
+        own_address = format_host_port(addresses.resolve_host(member.host), member.client_port)
+        hosts = ((addresses.current_address(peer.host), peer.client_port) for peer in self._members)
+        all_addresses = [format_host_port(host, port) for host, port in hosts if host is not None]
         deadline = time.monotonic() + timeout_s
-        connection = self._greeted(deadline)
+        connection = self._open_connection(deadline)
         try:
             reply = connection.request(("open", own_address, all_addresses), timeout_s)
         except ClientError as error:
@@ -193,12 +193,12 @@ class ClientProcess:
         """Stores the missed files that the process reported, given in JSON's types."""
         self.misses = msgspec.convert(misses, tuple[Miss, ...])
 
-    def ask_for_misses(self) -> None:
+    def refresh_misses(self) -> None:
         """Brings `misses` up to date, if the process answers."""
         with suppress(ClientError):
-            self._greeted(time.monotonic() + SILENT_S).close()
+            self._open_connection(time.monotonic() + MAX_SILENCE_S).close()
 
-    def _greeted(self, deadline: float) -> "Connection":
+    def _open_connection(self, deadline: float) -> "ClientConnection":
         """Opens a connection to the process and waits for its greeting. Raises NotSent.
 
         It replaces a process that has crashed, is stuck, or has too many hanging calls.
@@ -208,7 +208,7 @@ class ClientProcess:
         if process is None or control is None:
             raise NotSent("the client's process is not running")
         parent_end, child_end = socket.socketpair()
-        connection = Connection(self, _Lines(parent_end))
+        connection = ClientConnection(self, _JsonLinesSocket(parent_end))
         try:
             with child_end:
                 socket.send_fds(control, [b"."], [child_end.fileno()])
@@ -217,35 +217,35 @@ class ClientProcess:
             connection.close()
             if not isinstance(error, TimeoutError | BlockingIOError):
                 self._replace(process, "it had crashed or exited")
-            elif time.monotonic() - self.heard_at >= SILENT_S:
+            elif time.monotonic() - self.heard_at >= MAX_SILENCE_S:
                 self._replace(process, "a call had blocked all clients")
             raise NotSent("the client's process does not answer") from error
         except BaseException:
             connection.close()
             raise
-        if connection.hanging > MOST_HANGING:
+        if connection.hanging > MAX_HANGING_CALLS:
             connection.close()
-            self._replace(process, f"more than {MOST_HANGING} calls had not returned")
+            self._replace(process, f"more than {MAX_HANGING_CALLS} calls had not returned")
             raise NotSent("the client's process was replaced")
         return connection
 
-    def _replace(self, process: "subprocess.Popen[bytes] | None", why: str) -> None:
+    def _replace(self, process: "subprocess.Popen[bytes] | None", reason: str) -> None:
         """Restarts the process, unless another caller has already replaced it."""
         with self._replacing:
             if process is not self._process:
                 return
-            self.on_trouble(ClientTrouble("restart", why))
+            self.on_trouble(ClientProblem("restart", reason))
             self.stop(0)
             try:
                 self.start()
-            except Mistake as mistake:
-                self.on_trouble(ClientTrouble("mistake", str(mistake)))
+            except ClientContractError as mistake:
+                self.on_trouble(ClientProblem("mistake", str(mistake)))
 
 
-class Connection:
+class ClientConnection:
     """One instance of the client: a `MemberConnection` whose commands are a method's name and arguments."""
 
-    def __init__(self, process: ClientProcess, lines: _Lines) -> None:
+    def __init__(self, process: ClientProcess, lines: _JsonLinesSocket) -> None:
         self._process, self._lines = process, lines
         self.hanging = 0
         """How many instances that the load has closed had not ended when this one was made."""
@@ -273,15 +273,15 @@ class Connection:
         if kind == "ok":
             return Reply(value)
         if kind == "assertion":
-            location, message, text = map(shortened, value)
+            location, message, text = map(sanitize_text, value)
             self._process.on_assertion(FailedAssertion(method, location, message, text))
         else:
-            text = shortened(value)
+            text = sanitize_text(value)
         if kind == "failed":
             return Reply(hiredis.ReplyError(text))
         self.close()
         if kind == "mistake":
-            self._process.on_trouble(ClientTrouble("mistake", text))
+            self._process.on_trouble(ClientProblem("mistake", text))
         raise Indefinite(text)
 
     def close(self) -> None:
@@ -293,5 +293,5 @@ class Connection:
 
 def _log_output(output: IO[bytes]) -> None:
     with output:
-        while line := output.readline(LONGEST_LINE):
+        while line := output.readline(MAX_LINE_BYTES):
             log.info("%s", SECRETS.mask(line.decode(errors="replace").rstrip()))

@@ -15,28 +15,28 @@ from itertools import count, cycle
 from typing import Any, Final
 
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.own_client import ClientTrouble
+from faultlab.contract.own_client import ClientProblem
 from faultlab.intervals import Intervals
 from faultlab.load.dialects.addresses import pod_name
 from faultlab.load.dialects.contract import ClientError
-from faultlab.load.own_client.leaders import member_named
-from faultlab.load.own_client.process import ClientProcess, shortened
-from faultlab.load.own_client.results import Mistake
+from faultlab.load.own_client.leaders import resolve_pod_name
+from faultlab.load.own_client.process import ClientProcess, sanitize_text
+from faultlab.load.own_client.results import ClientContractError
 from faultlab.load.own_client.workloads import SET_READ_TIMEOUT_S, first_value
 
 log = logging.getLogger("faultlab.load")
 
 PAUSE_S: Final = 0.25
-FIRST_PATIENCE_S: Final = 0.5
+INITIAL_MAX_LAG_S: Final = 0.5
 """How long a read may lag at first. It doubles with each attempt in which one lagged longer."""
-MOST_REDELIVERIES: Final = 5
+MAX_REDELIVERIES: Final = 5
 
 
-class _Wrong(Exception):
+class _WrongResult(Exception):
     """The client answered, but not with what it had written."""
 
 
-class _Lags(_Wrong):
+class _LaggingRead(_WrongResult):
     """A read does not show the client's write, but a later read may."""
 
 
@@ -48,12 +48,12 @@ class _Attempt:
         process: ClientProcess,
         member: PeerAddress,
         timeout_s: float,
-        patience_s: float,
+        max_lag_s: float,
         deadline: float,
     ) -> None:
         """Opens a client at the member. Raises ClientError."""
         self._process, self._member = process, member
-        self._timeout_s, self._patience_s = timeout_s, patience_s
+        self._timeout_s, self._max_lag_s = timeout_s, max_lag_s
         self._connection = process.connect(member, timeout_s)
         self.deadline = deadline
         """The deadline of the whole trial."""
@@ -70,7 +70,7 @@ class _Attempt:
             raise ClientError(str(result))
         return result
 
-    def forget(self) -> None:
+    def restart_process(self) -> None:
         """Continues in a new process, which knows only what the store has.
 
         Raises ClientError and `ClientContractError`.
@@ -83,22 +83,24 @@ class _Attempt:
     def close(self) -> None:
         self._connection.close()
 
-    def patiently(self, otherwise: str) -> Iterator[None]:
+    def retry_while_lagging(self, message: str) -> Iterator[None]:
         """Yields once per try while a read may lag, and then raises `_LaggingRead` with the message."""
-        until = min(time.monotonic() + self._patience_s, self.deadline)
+        until = min(time.monotonic() + self._max_lag_s, self.deadline)
         yield
         while time.monotonic() < until:
             time.sleep(0.05)
             yield
-        raise _Lags(otherwise)
+        raise _LaggingRead(message)
 
 
 def _try_set(attempt: _Attempt) -> None:
     first, second = next(attempt.values), next(attempt.values)
     attempt.call("add", first)
     attempt.call("add", second)
-    attempt.forget()
-    for _ in attempt.patiently(f"read misses the client's own writes, add({first}) and add({second})"):
+    attempt.restart_process()
+    for _ in attempt.retry_while_lagging(
+        f"read misses the client's own writes, add({first}) and add({second})"
+    ):
         values = Intervals(attempt.call("read", timeout_s=SET_READ_TIMEOUT_S)["ranges"])
         if first in values and second in values:
             return
@@ -108,22 +110,22 @@ def _try_register(attempt: _Attempt) -> None:
     key = attempt.key
 
     def wait_for(value: int, write: str) -> None:
-        for _ in attempt.patiently(f"get misses the client's own write, {write}"):
+        for _ in attempt.retry_while_lagging(f"get misses the client's own write, {write}"):
             if attempt.call("get", key) == value:
                 return
 
     attempt.call("put", key, 1)
-    attempt.forget()
+    attempt.restart_process()
     wait_for(1, f"put({key!r}, 1)")
     attempt.call("put", key, 2)
     wait_for(2, f"put({key!r}, 2)")
     if (found := attempt.call("get", attempt.other_key)) is not None:
-        raise _Wrong(f"get must return None for a key that nobody has written, and returned {found}")
+        raise _WrongResult(f"get must return None for a key that nobody has written, and returned {found}")
     if "cas" in attempt.methods:
         if attempt.call("cas", key, 3, 4):
-            raise _Wrong(f"cas({key!r}, 3, 4) returned True, although the key held 2")
+            raise _WrongResult(f"cas({key!r}, 3, 4) returned True, although the key held 2")
         if not attempt.call("cas", key, 2, 5):
-            raise _Wrong(f"cas({key!r}, 2, 5) returned False, although the key held 2")
+            raise _WrongResult(f"cas({key!r}, 2, 5) returned False, although the key held 2")
         wait_for(5, f"cas({key!r}, 2, 5)")
 
 
@@ -132,19 +134,25 @@ def _try_queue(attempt: _Attempt) -> None:
     enqueued = {next(attempt.values), next(attempt.values)}
     for value in sorted(enqueued):
         attempt.call("enqueue", value)
-    attempt.forget()
+    attempt.restart_process()
     taken: list[int] = []
-    for _ in attempt.patiently(f"dequeue misses the client's own writes, enqueue of {sorted(enqueued)}"):
+    for _ in attempt.retry_while_lagging(
+        f"dequeue misses the client's own writes, enqueue of {sorted(enqueued)}"
+    ):
         previous = None
         repeats = 0
         while (found := attempt.call("dequeue")) is not None:
             repeats = repeats + 1 if found == previous else 0
-            if repeats > MOST_REDELIVERIES:
-                raise _Wrong(f"dequeue returns {found} again and again: remove or acknowledge the message")
+            if repeats > MAX_REDELIVERIES:
+                raise _WrongResult(
+                    f"dequeue returns {found} again and again: remove or acknowledge the message"
+                )
             previous = found
             taken += [found] if found in enqueued else []
             if time.monotonic() > attempt.deadline:
-                raise _Wrong("dequeue never returns None: empty the queue, or return None when it is empty")
+                raise _WrongResult(
+                    "dequeue never returns None: empty the queue, or return None when it is empty"
+                )
         if enqueued.issubset(taken):
             return
 
@@ -153,35 +161,41 @@ def _try_log(attempt: _Attempt) -> None:
     key = attempt.key
     sent = [[attempt.call("send", key, value), value] for value in (1, 2)]
     if sent[1][0] <= sent[0][0]:
-        raise _Wrong(f"send must return growing offsets, and returned {sent[0][0]} and then {sent[1][0]}")
-    attempt.forget()
+        raise _WrongResult(
+            f"send must return growing offsets, and returned {sent[0][0]} and then {sent[1][0]}"
+        )
+    attempt.restart_process()
     for offset, expected in ((0, sent[0]), (sent[1][0], sent[1])):
         call = f"poll({key!r}, {offset})"
-        for _ in attempt.patiently(f"{call} misses the client's own write at offset {expected[0]}"):
+        for _ in attempt.retry_while_lagging(f"{call} misses the client's own write at offset {expected[0]}"):
             if pairs := attempt.call("poll", key, offset):
                 break
         if pairs[0] != expected:
-            raise _Wrong(f"{call} must begin with {tuple(expected)}, and began with {tuple(pairs[0])}")
+            raise _WrongResult(f"{call} must begin with {tuple(expected)}, and began with {tuple(pairs[0])}")
     if pairs := attempt.call("poll", attempt.other_key, 0):
-        raise _Wrong(f"poll must return nothing for a key that nobody has sent to, and returned {pairs[:3]}")
+        raise _WrongResult(
+            f"poll must return nothing for a key that nobody has sent to, and returned {pairs[:3]}"
+        )
 
 
 def _try_transactions(attempt: _Attempt) -> None:
     key, other = attempt.key, attempt.other_key
     attempt.call("txn", [["append", key, 2]])
     attempt.call("txn", [["append", key, 1]])
-    attempt.forget()
-    for _ in attempt.patiently(f"txn misses the client's own appends to {key!r}"):
+    attempt.restart_process()
+    for _ in attempt.retry_while_lagging(f"txn misses the client's own appends to {key!r}"):
         appended, untouched = (
             step[2] for step in attempt.call("txn", [["r", key, None], ["r", other, None]])
         )
         if {1, 2} <= set(appended):
             break
     if appended != [2, 1] or untouched:
-        raise _Wrong(f"txn must read the lists [2, 1] and [], and read {appended[:5]} and {untouched[:5]}")
+        raise _WrongResult(
+            f"txn must read the lists [2, 1] and [], and read {appended[:5]} and {untouched[:5]}"
+        )
     steps = attempt.call("txn", [["append", key, 3], ["r", key, None]])
     if steps[1][2][-1:] != [3]:
-        raise _Wrong("a read in txn misses the append before it in the same transaction")
+        raise _WrongResult("a read in txn misses the append before it in the same transaction")
 
 
 _ROUND_TRIPS: Final[Mapping[str, Callable[[_Attempt], None]]] = {
@@ -193,7 +207,7 @@ _ROUND_TRIPS: Final[Mapping[str, Callable[[_Attempt], None]]] = {
 }
 
 
-class Trial:
+class ClientTrial:
     """Sets the store up and checks that the client works. It runs once, on a process that has started."""
 
     def __init__(
@@ -203,35 +217,39 @@ class Trial:
         self._process, self._members = process, members
         self._timeout_s, self._limit_s = timeout_s, limit_s
         self._deadline = time.monotonic() + limit_s
-        self._trouble = ""
+        self._first_problem = ""
 
     def run(self, workload: str) -> None:
         """Runs the trial. Raises `ClientContractError`, which says what does not work."""
         process = self._process
-        previous_handler, process.on_trouble = process.on_trouble, self._note
+        previous_handler, process.on_trouble = process.on_trouble, self._record_problem
         try:
             if "setup" in process.methods:
-                self._repeat("setup", lambda attempt: attempt.call("setup", timeout_s=self._limit_s / 2))
-            self._repeat("a write and a read", _ROUND_TRIPS[workload])
+                self._retry_until_deadline(
+                    "setup", lambda attempt: attempt.call("setup", timeout_s=self._limit_s / 2)
+                )
+            self._retry_until_deadline("a write and a read", _ROUND_TRIPS[workload])
             if "failed" in process.methods:
-                self._repeat("failed", _try_failed)
+                self._retry_until_deadline("failed", _try_failed)
             if "leader" in process.methods:
-                self._repeat("leader", self._try_leader)
+                self._retry_until_deadline("leader", self._try_leader)
         finally:
             process.on_trouble = previous_handler
 
-    def _note(self, trouble: ClientTrouble) -> None:
-        restart = f"the client's process had to be restarted, because {trouble.message}"
-        self._trouble = self._trouble or (restart if trouble.what == "restart" else trouble.message)
+    def _record_problem(self, problem: ClientProblem) -> None:
+        restart = f"the client's process had to be restarted, because {problem.message}"
+        self._first_problem = self._first_problem or (
+            restart if problem.what == "restart" else problem.message
+        )
 
     def _try_leader(self, attempt: _Attempt) -> None:
         answer = attempt.call("leader")
-        if answer is None or member_named(answer, self._members) is None:
+        if answer is None or resolve_pod_name(answer, self._members) is None:
             pods = ", ".join(map(pod_name, self._members))
-            raise _Wrong(f"leader must name one of {pods}, or its address, and returned {answer!r}")
+            raise _WrongResult(f"leader must name one of {pods}, or its address, and returned {answer!r}")
         leading = [pod_name(member) for member in self._members if self._names_itself(member)]
         if len(leading) > 1:
-            raise _Wrong(
+            raise _WrongResult(
                 f"leader must name the store's one leader, but {' and '.join(leading)} each name themselves: "
                 "return None at a member that does not know, and leave leader out if there are several"
             )
@@ -239,39 +257,41 @@ class Trial:
     def _names_itself(self, member: PeerAddress) -> bool:
         with suppress(ClientError), closing(self._process.connect(member, self._timeout_s)) as connection:
             answer = connection.request(("leader",), self._timeout_s).value
-            return isinstance(answer, str) and member_named(answer, self._members) == pod_name(member)
+            return isinstance(answer, str) and resolve_pod_name(answer, self._members) == pod_name(member)
         return False
 
-    def _repeat(self, what: str, step: Callable[[_Attempt], object]) -> None:
+    def _retry_until_deadline(self, step_name: str, step: Callable[[_Attempt], object]) -> None:
         """Runs a step at one member after another until it succeeds.
 
         Raises `ClientContractError` at the deadline.
         """
-        max_lag_s, wrong_result = FIRST_PATIENCE_S, ""
+        max_lag_s, wrong_result = INITIAL_MAX_LAG_S, ""
         errors: dict[str, str] = {}
         for member in cycle(self._members):
             try:
                 attempt = _Attempt(self._process, member, self._timeout_s, max_lag_s, self._deadline)
                 with closing(attempt):
                     step(attempt)
-            except _Lags as error:
-                wrong_result = f"{shortened(str(error))} (it was asked in a new process)"
+            except _LaggingRead as error:
+                wrong_result = f"{sanitize_text(str(error))} (it was asked in a new process)"
                 max_lag_s *= 2
-            except _Wrong as error:
-                wrong_result = shortened(str(error))
+            except _WrongResult as error:
+                wrong_result = sanitize_text(str(error))
             except ClientError as error:
                 if errors.get(member.name) != str(error):
-                    log.info("%s does not work yet at %s: %s", what, pod_name(member), error)
+                    log.info("%s does not work yet at %s: %s", step_name, pod_name(member), error)
                 errors[member.name] = str(error)
             else:
-                if not self._trouble:
-                    log.info("%s succeeded at %s", what, pod_name(member))
+                if not self._first_problem:
+                    log.info("%s succeeded at %s", step_name, pod_name(member))
                     return
-            if self._trouble:
-                raise Mistake(self._trouble)
+            if self._first_problem:
+                raise ClientContractError(self._first_problem)
             if time.monotonic() + PAUSE_S >= self._deadline:
                 reasons = "; ".join(list(dict.fromkeys(errors.values()))[:3])
-                raise Mistake(wrong_result or f"{what} did not succeed within {self._limit_s:g} s: {reasons}")
+                raise ClientContractError(
+                    wrong_result or f"{step_name} did not succeed within {self._limit_s:g} s: {reasons}"
+                )
             time.sleep(PAUSE_S)
 
 
@@ -281,7 +301,7 @@ def _try_failed(attempt: _Attempt) -> None:
     except ClientError:  # It expects the driver's own errors. Raising means unknown, which is right.
         return
     if says_failed:
-        raise Mistake(
+        raise ClientContractError(
             "failed returns True for a TimeoutError, although an operation that timed out may have happened: "
             "return True only for errors that prove the opposite"
         )

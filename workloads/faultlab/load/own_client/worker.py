@@ -12,46 +12,46 @@ from typing import Any, Final
 import msgspec
 
 from faultlab.contract.load import LoadConfig
-from faultlab.contract.locustfile.left_behind import with_misses
+from faultlab.contract.locustfile.left_behind import append_misses
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.own_client import (
     ASSERTION,
+    CLIENT_PROBLEM,
     CLIENT_WORKLOADS,
     FINAL_READS,
     MISS,
-    TROUBLE,
-    ClientTrouble,
+    ClientProblem,
     FailedAssertion,
     FinalReads,
 )
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, stream_operations
-from faultlab.load.client import Client
+from faultlab.load.client import LoadClient
 from faultlab.load.dialects import addresses
-from faultlab.load.dialects.contract import Dialect, Gone
-from faultlab.load.final_read import Together
-from faultlab.load.mixture import Mixture
-from faultlab.load.own_client.final_reads import AUDITS, PARTS, Rounds
-from faultlab.load.own_client.leaders import Leaders
+from faultlab.load.dialects.contract import Driver, Gone
+from faultlab.load.final_read import TaskRunner
+from faultlab.load.mixture import WorkloadMix
+from faultlab.load.own_client.final_reads import TIME_SLICES, TRACKERS, FinalReadRounds
+from faultlab.load.own_client.leaders import LeaderViews
 from faultlab.load.own_client.preparation import PACKAGES
-from faultlab.load.own_client.process import ClientCode, ClientProcess, Connection
-from faultlab.load.own_client.results import Mistake
-from faultlab.load.own_client.trial import Trial
+from faultlab.load.own_client.process import ClientCode, ClientConnection, ClientProcess
+from faultlab.load.own_client.results import ClientContractError
+from faultlab.load.own_client.trial import ClientTrial
 from faultlab.load.own_client.workloads import first_value, workload_for
 from faultlab.load.service.own_file import working_copy
-from faultlab.load.worker import Worker
+from faultlab.load.worker import StoreWorker
 
 log = logging.getLogger("faultlab.load")
 
 WAIT_S: Final = 0.05
-MOST_TROUBLES: Final = 20
+MAX_CLIENT_PROBLEMS: Final = 20
 """The most problems with the client that are recorded. The load gives up after as many restarts."""
 MAX_FAILED_ASSERTIONS: Final = 1000
 """The number of failed assertions that one process records. Later ones are only unknown operations."""
 PORT_TIMEOUT_S: Final = 2.0
 
 
-class OwnClientWorker(Worker):
+class OwnClientWorker(StoreWorker):
     """A worker for a user's own client.
 
     Its phase is `starting` until worker 0 has set up the store and tried the client.
@@ -65,23 +65,23 @@ class OwnClientWorker(Worker):
         workers: int,
         start_ns: int,
         sleep: Callable[[float], None],
-        together: Together,
+        together: TaskRunner,
         clock: Callable[[], int] = time.monotonic_ns,
     ) -> None:
         assert config.own_client is not None
-        self._own = config.own_client
-        code, source = self._own.code, working_copy(self._own.code, Path(config.data_dir))
+        self._own_client = config.own_client
+        code, source = self._own_client.code, working_copy(self._own_client.code, Path(config.data_dir))
         path = [*code.env.get("PYTHONPATH", "").split(":"), *PACKAGES]
         client_code = ClientCode(
-            source.file, source.root, self._own.workload, path, code.env, code.left_behind or ""
+            source.file, source.root, self._own_client.workload, path, code.env, code.left_behind or ""
         )
-        self._process = self._serving = ClientProcess(client_code, config.members, self._note_trouble)
-        self._reader = ClientProcess(client_code, config.members, self._note_trouble)
+        self._process = self._serving = ClientProcess(client_code, config.members, self._record_problem)
+        self._reader = ClientProcess(client_code, config.members, self._record_problem)
         """The process for the final reads.
 
         It has none of the caches that the client may have filled during the load.
         """
-        driver = Dialect((), lambda _config, _login: self._open)
+        driver = Driver((), lambda _config, _login: self._open)
         super().__init__(
             config,
             number=number,
@@ -90,20 +90,20 @@ class OwnClientWorker(Worker):
             sleep=sleep,
             clock=clock,
             together=together,
-            dialect=driver,
+            driver=driver,
         )
         self._is_set_up = False
-        self._leaders: Leaders | None = None
-        self._troubles: set[ClientTrouble] = set()
+        self._leaders: LeaderViews | None = None
+        self._problems: set[ClientProblem] = set()
         self._restarts = 0
         self._failed_assertions = 0
-        self._process.on_assertion = self._reader.on_assertion = self._note_assertion
+        self._process.on_assertion = self._reader.on_assertion = self._record_assertion
         threading.Thread(target=self._set_up, daemon=True).start()
 
     def leaders(self) -> dict[str, str | None] | None:
         return None if self._leaders is None else self._leaders.views()
 
-    def new_client(self) -> Client:
+    def new_client(self) -> LoadClient:
         """Returns a new client, after waiting for the setup."""
         while not self._is_set_up and self.phase == "starting":
             self._sleep(WAIT_S)
@@ -115,44 +115,44 @@ class OwnClientWorker(Worker):
             self._process.stop()
             self._reader.stop()
 
-    def _open(self, member: PeerAddress, timeout_s: float) -> Connection:
+    def _open(self, member: PeerAddress, timeout_s: float) -> ClientConnection:
         return self._serving.connect(member, timeout_s)
 
     def _set_up(self) -> None:
-        config, own_client = self._config, self._own
+        config, own_client = self._config, self._own_client
         marker = Path(config.data_dir) / f"set-up-{self.start_ns}"
         try:
             self._process.start()
-            self._mixture = self._mixture_for_the_client()
+            self._mixture = self._build_workload_mix()
             if self._number == 0:
                 limit_s = own_client.setup_timeout_ms / 1000
-                trial = Trial(self._process, config.members, timeout_s=self._timeout_s, limit_s=limit_s)
+                trial = ClientTrial(self._process, config.members, timeout_s=self._timeout_s, limit_s=limit_s)
                 trial.run(own_client.workload)
                 self._watch_leaders()
                 marker.touch()
-        except Mistake as mistake:
-            self.give_up(with_misses(f"the client does not work: {mistake}", self._process.misses))
+        except ClientContractError as mistake:
+            self.give_up(append_misses(f"the client does not work: {mistake}", self._process.misses))
         except OSError as error:
             self.give_up(f"the client could not be started: {error}")
         while self.phase == "starting" and not marker.exists():
             self._sleep(WAIT_S)
         self._is_set_up = True
 
-    def _mixture_for_the_client(self) -> Mixture:
+    def _build_workload_mix(self) -> WorkloadMix:
         """Builds the mix of operations.
 
         Raises `ClientContractError` if it needs a `cas` that the client lacks.
         """
-        config, own_client = self._config, self._own
+        config, own_client = self._config, self._own_client
         weights = dict(own_client.weights or CLIENT_WORKLOADS[own_client.workload].weights)
         if weights.get("cas") and "cas" not in self._process.methods:
             if own_client.weights:
-                raise Mistake(
+                raise ClientContractError(
                     "the mix has cas, but Client has no method cas: write def cas(self, key, old, new)"
                 )
             weights["write"] += weights.pop("cas")
         first = first_value(config.key_prefix) if own_client.workload in ("set", "queue") else 0
-        return Mixture(
+        return WorkloadMix(
             weights,
             config.keys,
             seed=config.seed,
@@ -166,7 +166,7 @@ class OwnClientWorker(Worker):
     def _watch_leaders(self) -> None:
         if "leader" not in self._process.methods:
             return
-        self._leaders = Leaders(self._config.members, self._process.connect, self._timeout_s, _is_down)
+        self._leaders = LeaderViews(self._config.members, self._process.connect, self._timeout_s, _is_down)
         for member in self._config.members:
             arguments = (member, self._wants_leaders, self._sleep)
             threading.Thread(target=self._leaders.watch, args=arguments, daemon=True).start()
@@ -176,62 +176,62 @@ class OwnClientWorker(Worker):
 
         Not while a queue is drained: another consumer could hold messages.
         """
-        is_draining_a_queue = self._own.workload == "queue" and self.drained
+        is_draining_a_queue = self._own_client.workload == "queue" and self.drained
         return self.phase not in ("finished", "failed") and not is_draining_a_queue
 
-    def _note_trouble(self, trouble: ClientTrouble) -> None:
-        if trouble not in self._troubles and len(self._troubles) < MOST_TROUBLES:
-            self._troubles.add(trouble)
-            log.warning("%s of the client: %s", trouble.what, trouble.message)
-            self._note(TROUBLE, trouble)
-        self._restarts += trouble.what == "restart"
-        if self._restarts >= MOST_TROUBLES:
-            self.give_up(f"the client's process was restarted {self._restarts} times: {trouble.message}")
+    def _record_problem(self, problem: ClientProblem) -> None:
+        if problem not in self._problems and len(self._problems) < MAX_CLIENT_PROBLEMS:
+            self._problems.add(problem)
+            log.warning("%s of the client: %s", problem.what, problem.message)
+            self._record_event(CLIENT_PROBLEM, problem)
+        self._restarts += problem.what == "restart"
+        if self._restarts >= MAX_CLIENT_PROBLEMS:
+            self.give_up(f"the client's process was restarted {self._restarts} times: {problem.message}")
 
-    def _note_assertion(self, assertion: FailedAssertion) -> None:
+    def _record_assertion(self, assertion: FailedAssertion) -> None:
         # During the trial the store may still be starting, so the trial retries as after any other error.
         if not self._is_set_up or self.phase == "finished":
             return
         self._failed_assertions += 1
         if self._failed_assertions <= MAX_FAILED_ASSERTIONS:
             is_last = self._failed_assertions == MAX_FAILED_ASSERTIONS
-            self._note(ASSERTION, msgspec.structs.replace(assertion, is_last_recorded=is_last))
+            self._record_event(ASSERTION, msgspec.structs.replace(assertion, is_last_recorded=is_last))
 
-    def _note(self, f: str, facts: Any) -> None:
+    def _record_event(self, f: str, facts: Any) -> None:
         now_ns = self._clock() - self.start_ns
         self.recorder.note(Event(NEMESIS, "info", f, None, msgspec.to_builtins(facts), now_ns))
 
     def _final_read(self) -> None:
         if not self._is_set_up:
             return
-        config, own_client = self._config, self._own
-        audit = AUDITS[own_client.workload](stream_operations(self._events_so_far()))
-        self._hand_over_to_the_reader()
+        config, own_client = self._config, self._own_client
+        audit = TRACKERS[own_client.workload](stream_operations(self._events_so_far()))
+        self._switch_to_reader()
         self._sleep(config.quiet_ms / 1000)
         limit_s = own_client.final_read_timeout_ms / 1000
-        timeout_s = max(self._timeout_s, limit_s / PARTS)
+        timeout_s = max(self._timeout_s, limit_s / TIME_SLICES)
         members = {addresses.pod_name(member): member for member in config.members}
-        clients = {name: self._client(member, timeout_s=timeout_s) for name, member in members.items()}
-        rounds = Rounds(audit, clients, limit_s, sleep=self._sleep, clock=self._clock)
+        clients = {name: self._create_client(member, timeout_s=timeout_s) for name, member in members.items()}
+        rounds = FinalReadRounds(audit, clients, limit_s, sleep=self._sleep, clock=self._clock)
         rounds.run(self._together)
         for client in clients.values():
             client.close()
         for miss in dict.fromkeys((*self._process.misses, *self._reader.misses)):
-            self._note(MISS, miss)
+            self._record_event(MISS, miss)
         down: list[str] = []
         self._together([partial(_note_if_down, members[name], down) for name in rounds.silent])
         began_ns, last_part_ns = rounds.began_ns - self.start_ns, rounds.last_part_ns - self.start_ns
-        self._note(FINAL_READS, FinalReads(began_ns, last_part_ns, tuple(sorted(down))))
+        self._record_event(FINAL_READS, FinalReads(began_ns, last_part_ns, tuple(sorted(down))))
 
-    def _hand_over_to_the_reader(self) -> None:
-        self._process.ask_for_misses()
+    def _switch_to_reader(self) -> None:
+        self._process.refresh_misses()
         if self._leaders is None or not self._wants_leaders():
             # A call that the load has given up may still hold something of the store's, such as messages.
             self._process.stop()
         try:
             self._reader.start()
-        except (Mistake, OSError) as error:
-            self._note_trouble(ClientTrouble("mistake", f"it could not be started again: {error}"))
+        except (ClientContractError, OSError) as error:
+            self._record_problem(ClientProblem("mistake", f"it could not be started again: {error}"))
         self._serving = self._reader
 
 
@@ -246,7 +246,9 @@ def _note_if_down(member: PeerAddress, down: list[str]) -> None:
 
 def _is_down(member: PeerAddress) -> bool:
     try:
-        socket.create_connection((addresses.to_dial(member.host), member.client_port), PORT_TIMEOUT_S).close()
+        socket.create_connection(
+            (addresses.resolve_host(member.host), member.client_port), PORT_TIMEOUT_S
+        ).close()
     except (OSError, Gone):
         return True
     return False

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from faultlab.contract.load import TransactionSettings
 from faultlab.contract.own_client import SetRead
-from faultlab.history.operations import UNEQUAL
+from faultlab.history.operations import CAS_MISMATCH
 from faultlab.intervals import Intervals
 from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, Keyspace, SoleWorkload
 from faultlab.load.workloads.list_transactions import ListTransactions
@@ -24,7 +24,7 @@ _ALL_RUNS: Final = range(10**15, 9 * 10**15)
 """Below 2**53, so that a double holds each exactly."""
 SET_READ_TIMEOUT_S: Final = 5.0
 """Reading a whole set takes longer than other operations."""
-MOST_RANGES: Final = 100_000
+MAX_RANGES: Final = 100_000
 """The most ranges in one read of a set, which must fit into one event of a history."""
 
 
@@ -34,7 +34,7 @@ def first_value(key_prefix: str) -> int:
     return blocks[int.from_bytes(hashlib.sha256(key_prefix.encode()).digest()[:8]) % len(blocks)]
 
 
-def _of_other_runs(first: int) -> Intervals:
+def _values_of_other_runs(first: int) -> Intervals:
     return Intervals([(_ALL_RUNS.start, _ALL_RUNS.stop - 1)]) - Intervals([(first, first + RUN_VALUES - 1)])
 
 
@@ -44,7 +44,7 @@ class Sets:
     type = "set"
 
     def __init__(self, keyspace: Keyspace, first: int) -> None:
-        self._keyspace, self._ignored = keyspace, _of_other_runs(first)
+        self._keyspace, self._ignored = keyspace, _values_of_other_runs(first)
 
     def draw(self, f: str, number: int) -> Invocation:
         del number
@@ -57,8 +57,8 @@ class Sets:
         reply = channel.request(("read",), max(timeout_s, SET_READ_TIMEOUT_S))
         values, repeated = (Intervals(reply[field]) - self._ignored for field in ("ranges", "repeated"))
         read = SetRead(count=len(values), ranges=values.ranges(), repeated=repeated.ranges())
-        if len(read["ranges"]) + len(read["repeated"]) > MOST_RANGES:
-            return Answer("info", error=f"the set has more than {MOST_RANGES:,} gaps: use a shorter run")
+        if len(read["ranges"]) + len(read["repeated"]) > MAX_RANGES:
+            return Answer("info", error=f"the set has more than {MAX_RANGES:,} gaps: use a shorter run")
         return Answer("ok", read)
 
 
@@ -68,7 +68,7 @@ class Queues:
     type = "queue"
 
     def __init__(self, keyspace: Keyspace, first: int) -> None:
-        self._keyspace, self._ignored = keyspace, _of_other_runs(first)
+        self._keyspace, self._ignored = keyspace, _values_of_other_runs(first)
 
     def draw(self, f: str, number: int) -> Invocation:
         del number
@@ -132,7 +132,7 @@ class ClientRegisters(Registers):
         elif channel.request(("cas", key, *map(int, value)), timeout_s):
             self._seen[key] = value[1]
         else:
-            return Answer("fail", error=UNEQUAL)
+            return Answer("fail", error=CAS_MISMATCH)
         return Answer("ok", value)
 
 

@@ -15,14 +15,14 @@ from types import CodeType, TracebackType
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from faultlab.load.service.errors import Source
+    from faultlab.load.service.errors import UserCode
 
 HELPER_PREFIX: Final = "assert"
 """A library's function with such a name asserts for its caller: `assertEqual`, `assert_allclose`."""
 
 
 @cache
-def nodes_of(file: str) -> tuple[ast.AST, ...]:
+def parse_nodes(file: str) -> tuple[ast.AST, ...]:
     """Returns all nodes of the file's syntax tree; none if it cannot be parsed."""
     try:
         return tuple(ast.walk(ast.parse(Path(file).read_bytes())))
@@ -31,10 +31,10 @@ def nodes_of(file: str) -> tuple[ast.AST, ...]:
 
 
 @cache
-def assertions_in(file: str) -> dict[int, str]:
+def find_assertions(file: str) -> dict[int, str]:
     """Maps each line of each assertion in the file to that assertion's code."""
     code_by_line: dict[int, str] = {}
-    for node in nodes_of(file):
+    for node in parse_nodes(file):
         if isinstance(node, ast.If) and any(map(_always_fails, node.body)):
             # `if lost: raise AssertionError` passes without getting to its second line.
             code_by_line[node.test.lineno] = f"if {ast.unparse(node.test)}"
@@ -45,9 +45,9 @@ def assertions_in(file: str) -> dict[int, str]:
 
 
 @cache
-def assertion_at(file: str, line: int) -> int:
+def find_assertion_start(file: str, line: int) -> int:
     """Returns the first line of the assertion that has this line, or else the line itself."""
-    for node in nodes_of(file):  # An `if` comes before the statements in it.
+    for node in parse_nodes(file):  # An `if` comes before the statements in it.
         if isinstance(node, ast.If) and any(
             _always_fails(statement) and _has_line(statement, line) for statement in node.body
         ):
@@ -58,10 +58,10 @@ def assertion_at(file: str, line: int) -> int:
 
 
 @cache
-def tuple_assertions(file: str) -> frozenset[int]:
+def find_tuple_assertions(file: str) -> frozenset[int]:
     """Returns the lines of assertions like `assert (total == 3, "lost")`, which cannot fail."""
     lines: set[int] = set()
-    for node in nodes_of(file):
+    for node in parse_nodes(file):
         if isinstance(node, ast.Assert) and isinstance(node.test, ast.Tuple) and node.test.elts:
             lines.update(range(node.lineno, (node.end_lineno or node.lineno) + 1))
     return frozenset(lines)
@@ -70,26 +70,28 @@ def tuple_assertions(file: str) -> frozenset[int]:
 @cache
 def has_assertion(code: CodeType) -> bool:
     """Whether this function has an assertion of its own."""
-    lines = assertions_in(code.co_filename)
+    lines = find_assertions(code.co_filename)
     return any(line in lines for _, _, line in code.co_lines())
 
 
-def has_any_assertion(source: Source) -> bool:
-    return any(map(assertions_in, _files_of(source)))
+def has_any_assertion(source: UserCode) -> bool:
+    return any(map(find_assertions, _list_python_files(source)))
 
 
 @cache
-def may_assert(code: CodeType, source: Source) -> bool:
+def may_assert(code: CodeType, source: UserCode) -> bool:
     """Whether this is a function of the user's that has an assertion, or names one that may assert."""
-    if not source.has(code.co_filename):
+    if not source.contains(code.co_filename):
         return False
-    if has_assertion(code) or not _asserting_names(source).isdisjoint((*code.co_names, *code.co_freevars)):
+    if has_assertion(code) or not _find_asserting_functions(source).isdisjoint(
+        (*code.co_names, *code.co_freevars)
+    ):
         return True
     return any(may_assert(inner, source) for inner in code.co_consts if isinstance(inner, CodeType))
 
 
-def failed_assertion(
-    error: BaseException, is_own_file: Callable[[str], bool], so_far: TracebackType | None = None
+def find_failed_assertion(
+    error: BaseException, is_own_file: Callable[[str], bool], partial_traceback: TracebackType | None = None
 ) -> str | None:
     """Returns the code of the user's assertion that raised this error; None for any other error.
 
@@ -99,28 +101,28 @@ def failed_assertion(
     if not isinstance(error, AssertionError):
         return None
     callee = None
-    for frame, line in reversed(list(traceback.walk_tb(so_far or error.__traceback__))):
+    for frame, line in reversed(list(traceback.walk_tb(partial_traceback or error.__traceback__))):
         file = frame.f_code.co_filename
         if is_own_file(file):
             is_own = callee is None or callee.startswith(HELPER_PREFIX)
-            return assertions_in(file).get(line, "an assertion") if is_own else None
+            return find_assertions(file).get(line, "an assertion") if is_own else None
         callee = frame.f_code.co_name
     return None
 
 
-def _files_of(source: Source) -> list[str]:
+def _list_python_files(source: UserCode) -> list[str]:
     return [str(file) for file in (source.file, *source.root.rglob("*.py"))]
 
 
 @cache
-def _asserting_names(source: Source) -> frozenset[str]:
+def _find_asserting_functions(source: UserCode) -> frozenset[str]:
     """Returns the names of the functions that have an assertion, and of those that directly or indirectly
     call them.
     """
     callers: defaultdict[str, set[str]] = defaultdict(set)
     asserting: set[str] = set()
-    for file in _files_of(source):
-        for function in nodes_of(file):
+    for file in _list_python_files(source):
+        for function in parse_nodes(file):
             if not isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
                 continue
             for node in ast.walk(function):

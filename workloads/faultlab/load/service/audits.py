@@ -15,19 +15,19 @@ from typing import Any, Final, Literal
 import gevent
 
 from faultlab.contract.audits import TIMEOUT_VARIABLE, Audit, Outcome
-from faultlab.load.service.assertions import failed_assertion, has_assertion, may_assert
-from faultlab.load.service.errors import LONGEST, Source, locate, message_of
-from faultlab.load.service.exceptions import NO_ERRORS
-from faultlab.load.service.listener_trace import ListenerTrace, place_of
+from faultlab.load.service.assertions import find_failed_assertion, has_assertion, may_assert
+from faultlab.load.service.errors import MAX_MESSAGE_LENGTH, UserCode, format_error_message, locate
+from faultlab.load.service.exceptions import CONTROL_FLOW_EXCEPTIONS
+from faultlab.load.service.listener_trace import ListenerTrace, format_location
 from faultlab.load.service.masking import SECRETS
 from faultlab.load.service.user_log import UserLog
 
 log = logging.getLogger("faultlab.load")
 
-MOST_AUDITS: Final = 50
+MAX_AUDITS: Final = 50
 """The limit for one process. Beyond it, only audits that did not pass are logged, up to as many again."""
-MOST_WRAPPERS: Final = 10
-START_S: Final = 0.001
+MAX_WRAPPERS: Final = 10
+GREENLET_START_S: Final = 0.001
 """Any sleep lets the greenlets begin that were spawned before it."""
 _DEFERRED: Final = inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
 """The flags of functions of which a call runs none of the code."""
@@ -36,7 +36,7 @@ Listener = Callable[..., Any]
 
 
 @dataclass
-class _Call:
+class _ListenerCall:
     """A listener that is running."""
 
     listener: Listener
@@ -56,7 +56,7 @@ class Auditor:
     def __init__(self, user_log: UserLog) -> None:
         self.process: int | Literal["master"] | None = None
         self._log = user_log
-        self._call: _Call | None = None
+        self._call: _ListenerCall | None = None
 
     def run(self, listener: Listener, arguments: Mapping[str, Any], deadline: float) -> None:
         """Calls a listener and logs its audit, if it is one. It catches all exceptions, so the next listener
@@ -64,7 +64,7 @@ class Auditor:
 
         `deadline` is a value of `time.monotonic()`.
         """
-        call = self._call = _Call(listener, ListenerTrace(self._log.source))
+        call = self._call = _ListenerCall(listener, ListenerTrace(self._log.source))
         os.environ[TIMEOUT_VARIABLE] = str(max(0, math.ceil(deadline - call.began)))
         call.trace.start()
         try:
@@ -72,56 +72,56 @@ class Auditor:
             if inspect.iscoroutine(result) and result.cr_code not in call.trace.called:
                 call.is_skipped = may_assert(result.cr_code, self._log.source)
                 result.close()
-            gevent.sleep(START_S)
-        except NO_ERRORS:
+            gevent.sleep(GREENLET_START_S)
+        except CONTROL_FLOW_EXCEPTIONS:
             pass
         except SystemExit as system_exit:
-            self._log.exit_with(system_exit.code)
+            self._log.record_exit_code(system_exit.code)
             if system_exit.code:
                 call.crash = call.crash or "SystemExit"
         except BaseException as error:  # gevent.Timeout and what `pytest.fail` raises are no Exception.
-            self.take(error)
+            self.record_exception(error)
             log.exception("a listener of the load's end raised an exception")
-        self._end(is_finished=True)
+        self._finish_call(is_finished=True)
 
-    def take(self, error: BaseException) -> bool:
+    def record_exception(self, error: BaseException) -> bool:
         """Logs an exception of the running listener or of its greenlets. False if no listener runs."""
         call, source = self._call, self._log.source
         if call is None:
             return False
-        if failed_assertion(error, source.has) is None:
+        if find_failed_assertion(error, source.contains) is None:
             call.crash = call.crash or type(error).__name__
-            self._log.raised_at_end(error)
+            self._log.record_exception_at_end(error)
         elif call.failure is None:
-            call.failure = _describe(error, source)
+            call.failure = _describe_failure(error, source)
         return True
 
-    def cut_off(self) -> None:
+    def abandon_listener(self) -> None:
         """Gives up on the running listener."""
-        self._end(is_finished=False)
+        self._finish_call(is_finished=False)
 
-    def _end(self, *, is_finished: bool) -> None:
+    def _finish_call(self, *, is_finished: bool) -> None:
         call, self._call = self._call, None
         if call is None:
             return
         call.trace.stop()
         source = self._log.source
-        name, code = _definition(call.listener, source)
+        name, code = _unwrap_listener(call.listener, source)
         if code is not None and code.co_flags & _DEFERRED and code not in call.trace.called:
             call.is_skipped |= may_assert(code, source)
-        if call.failure is None and (unread := call.trace.loose_ends.unread()):
-            call.failure = _describe(unread, source)
-        judgement = _outcome(call, source, is_finished=is_finished)
+        if call.failure is None and (unread := call.trace.loose_ends.find_unread_failure()):
+            call.failure = _describe_failure(unread, source)
+        judgement = _classify_call(call, source, is_finished=is_finished)
         if judgement is None:
             return
         outcome, message = judgement
-        if len(self._log.audits) >= (MOST_AUDITS if outcome == "passed" else 2 * MOST_AUDITS):
+        if len(self._log.audits) >= (MAX_AUDITS if outcome == "passed" else 2 * MAX_AUDITS):
             return
         file, line = (code.co_filename, code.co_firstlineno) if code else ("", 0)
         self._log.audits.append(
             Audit(
                 name=SECRETS.mask(name),
-                file=os.path.relpath(file, source.file.parent) if source.has(file) else "",
+                file=os.path.relpath(file, source.file.parent) if source.contains(file) else "",
                 line=line,
                 outcome=outcome,
                 message=message,
@@ -134,19 +134,19 @@ class Auditor:
         )
 
 
-def _describe(error: BaseException, source: Source) -> tuple[str, str]:
+def _describe_failure(error: BaseException, source: UserCode) -> tuple[str, str]:
     """Returns the message and the location of a failed assertion."""
-    code = failed_assertion(error, source.has) or "an assertion"
-    message = message_of(error) or f"`{SECRETS.mask(code)[:LONGEST]}` failed"
-    return message, place_of(*locate(error, source))
+    code = find_failed_assertion(error, source.contains) or "an assertion"
+    message = format_error_message(error) or f"`{SECRETS.mask(code)[:MAX_MESSAGE_LENGTH]}` failed"
+    return message, format_location(*locate(error, source))
 
 
-def _outcome(call: _Call, source: Source, *, is_finished: bool) -> tuple[Outcome, str] | None:
+def _classify_call(call: _ListenerCall, source: UserCode, *, is_finished: bool) -> tuple[Outcome, str] | None:
     """Returns an audit's outcome and message; None for a listener that is no audit, such as one that only
     cleans up.
     """
     trace = call.trace
-    running = trace.loose_ends.still_running() if is_finished else ""
+    running = trace.loose_ends.find_running_check() if is_finished else ""
     if call.failure is None and call.is_skipped:
         return "skipped", ""
     if call.failure is None and not (trace.has_assertion or running):
@@ -161,8 +161,8 @@ def _outcome(call: _Call, source: Source, *, is_finished: bool) -> tuple[Outcome
         return "unfinished", ""
     if running:
         return "abandoned", SECRETS.mask(running)
-    if swallowed := trace.loose_ends.swallowed():
-        message, location = _describe(swallowed, source)
+    if swallowed := trace.loose_ends.find_swallowed_failure():
+        message, location = _describe_failure(swallowed, source)
         return "swallowed", f"{message} ({location})"
     if trace.always_true:
         return "alwaysTrue", trace.always_true
@@ -171,19 +171,19 @@ def _outcome(call: _Call, source: Source, *, is_finished: bool) -> tuple[Outcome
     return ("passed", "") if trace.reached or trace.got_response else None
 
 
-def _definition(listener: Listener, source: Source) -> tuple[str, CodeType | None]:
+def _unwrap_listener(listener: Listener, source: UserCode) -> tuple[str, CodeType | None]:
     """Returns the name and code of a function, a method or a callable object, without its decorators."""
     function: Any = listener
-    for _ in range(MOST_WRAPPERS):
+    for _ in range(MAX_WRAPPERS):
         function = inspect.unwrap(function)
-        inner = function.func if isinstance(function, partial) else _decorated_by(function, source)
+        inner = function.func if isinstance(function, partial) else _find_wrapped_function(function, source)
         if inner is None:
             break
         function = inner
     return getattr(function, "__name__", type(function).__name__), _code_of(function)
 
 
-def _decorated_by(wrapper: Any, source: Source) -> Listener | None:
+def _find_wrapped_function(wrapper: Any, source: UserCode) -> Listener | None:
     """Returns the function that a decorator without `functools.wraps` has wrapped, or None.
 
     Such a wrapper is recognised by containing exactly one function that may assert.

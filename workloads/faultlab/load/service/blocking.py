@@ -9,18 +9,18 @@ from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from faultlab.contract.load import Blocker
-from faultlab.load.change_log import HELD_UP_NS
+from faultlab.load.change_log import MIN_STALL_NS
 
 SAMPLE_NS: Final = 50_000_000
 SHORT_DELAY_NS: Final = 100_000_000
 """Shorter delays of the loop are ordinary, however many there are."""
 ADDS_UP_WITHIN_NS: Final = 3_000_000_000
 """Short delays count as a stall if the file's lines cause `MIN_STALL_NS` of them within this time."""
-LONG_BLOCK_NS: Final = HELD_UP_NS // 2
+LONG_BLOCK_NS: Final = MIN_STALL_NS // 2
 """A line that blocks for this long is named even if the machine caused most of the stall."""
 
 
-class Place(NamedTuple):
+class CodeLocation(NamedTuple):
     """The innermost line of the user's own files."""
 
     file: str
@@ -42,7 +42,7 @@ class Sample(NamedTuple):
     """
     was_stopped: bool
     """Whether the whole process did not run: it was stopped, frozen or swapped out."""
-    place: Place | None
+    location: CodeLocation | None
     """None if the loop was on time, or the thread was not in the user's code."""
     greenlet: int = 0
     """A number that identifies the greenlet that was running."""
@@ -57,53 +57,53 @@ class Stall(NamedTuple):
     """None if the machine caused it."""
 
 
-class _Share(NamedTuple):
+class _LineShare(NamedTuple):
     """The share of a sample for which its line is responsible."""
 
-    place: Place
+    location: CodeLocation
     own_ns: int
     cpu_ns: int
     is_block: bool
     """False if the loop was late only because many greenlets each computed a little, as in any overload."""
 
 
-class Stalls:
+class StallDetector:
     """Turns the delays of one loop into stalls."""
 
     def __init__(self) -> None:
-        self._short: deque[tuple[int, list[_Share]]] = deque()
+        self._short: deque[tuple[int, list[_LineShare]]] = deque()
         """The recent short delays: when each began, and the blocks in it."""
 
-    def after_delay(self, start_ns: int, end_ns: int, samples: Sequence[Sample]) -> Stall | None:
+    def add_delay(self, start_ns: int, end_ns: int, samples: Sequence[Sample]) -> Stall | None:
         """Returns the stall that this delay is, or completes. `samples` must reach beyond its end."""
         length_ns = end_ns - start_ns
-        shares = list(_shares(samples, start_ns, end_ns))
+        shares = list(_attribute_samples(samples, start_ns, end_ns))
         blocks = [share for share in shares if share.is_block]
-        if length_ns >= HELD_UP_NS:
+        if length_ns >= MIN_STALL_NS:
             is_blamed = _total_ns(shares) >= length_ns / 2 or _total_ns(blocks) >= LONG_BLOCK_NS
-            return Stall(start_ns, end_ns, _blocker(shares, repeated=False) if is_blamed else None)
+            return Stall(start_ns, end_ns, _find_blocker(shares, repeated=False) if is_blamed else None)
         if length_ns < SHORT_DELAY_NS or not blocks:
             return None
         self._short.append((start_ns, blocks))
         while self._short[0][0] < end_ns - ADDS_UP_WITHIN_NS:
             self._short.popleft()
-        recent: list[_Share] = []
+        recent: list[_LineShare] = []
         for _, delay_blocks in self._short:
             recent += delay_blocks
-        if _total_ns(recent) < HELD_UP_NS:
+        if _total_ns(recent) < MIN_STALL_NS:
             return None
         first_ns = self._short[0][0]
         self._short.clear()
-        return Stall(first_ns, end_ns, _blocker(recent, repeated=True))
+        return Stall(first_ns, end_ns, _find_blocker(recent, repeated=True))
 
 
-def _shares(samples: Sequence[Sample], start_ns: int, end_ns: int) -> Iterator[_Share]:
+def _attribute_samples(samples: Sequence[Sample], start_ns: int, end_ns: int) -> Iterator[_LineShare]:
     """Yields the share of each sample in a delay for which its line is responsible.
 
     It goes backwards, so that a wait for a core is deducted from the samples that it covered.
     """
     samples_by_greenlet = Counter(
-        sample.greenlet for sample in samples if sample.place and start_ns < sample.at_ns <= end_ns
+        sample.greenlet for sample in samples if sample.location and start_ns < sample.at_ns <= end_ns
     )
     queued_ns = 0
     for sample in reversed(samples):
@@ -111,25 +111,27 @@ def _shares(samples: Sequence[Sample], start_ns: int, end_ns: int) -> Iterator[_
         queued_ns += sample.queued_ns
         asleep_ns = 0 if sample.was_stopped else max(idle_ns - queued_ns, 0)
         queued_ns = max(queued_ns - idle_ns, 0)
-        if sample.place is None or not start_ns < sample.at_ns <= end_ns:
+        if sample.location is None or not start_ns < sample.at_ns <= end_ns:
             continue
         # One call that holds the GIL makes a single long sample.
         ran_on = samples_by_greenlet[sample.greenlet] > 1 or sample.cpu_ns > 2 * SAMPLE_NS
         own_ns = min(sample.cpu_ns + asleep_ns, sample.at_ns - start_ns)
-        yield _Share(sample.place, own_ns, min(sample.cpu_ns, own_ns), ran_on or asleep_ns > sample.cpu_ns)
+        yield _LineShare(
+            sample.location, own_ns, min(sample.cpu_ns, own_ns), ran_on or asleep_ns > sample.cpu_ns
+        )
 
 
-def _total_ns(shares: Sequence[_Share]) -> int:
+def _total_ns(shares: Sequence[_LineShare]) -> int:
     return sum(share.own_ns for share in shares)
 
 
-def _blocker(shares: Sequence[_Share], *, repeated: bool) -> Blocker:
+def _find_blocker(shares: Sequence[_LineShare], *, repeated: bool) -> Blocker:
     """Returns the line that is responsible for the most time."""
-    by_location: Counter[Place] = Counter()
+    by_location: Counter[CodeLocation] = Counter()
     for share in shares:
-        by_location[share.place] += share.own_ns
+        by_location[share.location] += share.own_ns
     ((location, own_ns),) = by_location.most_common(1)
-    cpu_ns = sum(share.cpu_ns for share in shares if share.place == location)
+    cpu_ns = sum(share.cpu_ns for share in shares if share.location == location)
     return Blocker(
         file=location.file,
         line=location.line,

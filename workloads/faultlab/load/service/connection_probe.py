@@ -13,7 +13,7 @@ from typing import Final, cast
 import msgspec
 
 import faultlab
-from faultlab.contract.connections import CONNECTIONS, MOST_ENTRIES, Attempts, ConnectionsReport, Outcome
+from faultlab.contract.connections import CONNECTIONS, MAX_ENTRIES, Attempts, ConnectionsReport, Outcome
 from faultlab.contract.load import LoadConfig
 from faultlab.history.events import Event, encode_event
 from faultlab.history.operations import NEMESIS
@@ -22,7 +22,7 @@ from faultlab.load.service import probe_process
 log = logging.getLogger("faultlab.load")
 
 STOP_TIMEOUT_S: Final = 2
-LONGEST_GAP_NS: Final = round(2 * probe_process.INTERVAL_S * 1e9)
+MAX_GAP_NS: Final = round(2 * probe_process.INTERVAL_S * 1e9)
 """Attempts that are further apart are not joined: the probe was held up between them."""
 
 
@@ -34,7 +34,7 @@ class ConnectionProbe:
 
     def __init__(self, config: LoadConfig, start_ns: int) -> None:
         self._service, self._start_ns = config.members[0], start_ns
-        self._is_wanted = config.held_back and config.connection_probe is not False
+        self._is_enabled = config.held_back and config.connection_probe is not False
         self._output = Path(config.data_dir, "connections.log")
         self._process: subprocess.Popen[bytes] | None = None
 
@@ -44,7 +44,7 @@ class ConnectionProbe:
         If that fails the load still runs, and the judge uses the Service's endpoints.
         """
         try:
-            if self._is_wanted:
+            if self._is_enabled:
                 self._start()
         except OSError as error:
             log.warning("the probe of new connections cannot start: %s", error)
@@ -74,12 +74,12 @@ class ConnectionProbe:
             with suppress(subprocess.TimeoutExpired):  # It still reports the attempts that were open.
                 self._process.wait(STOP_TIMEOUT_S)
         with self._output.open() as lines:
-            report = msgspec.to_builtins(summary(lines, self._start_ns))
+            report = msgspec.to_builtins(summarize_attempts(lines, self._start_ns))
         now_ns = time.monotonic_ns() - self._start_ns
         yield encode_event(Event(NEMESIS, "info", CONNECTIONS, None, report, now_ns)) + b"\n"
 
 
-def summary(lines: Iterable[str], start_ns: int) -> ConnectionsReport:
+def summarize_attempts(lines: Iterable[str], start_ns: int) -> ConnectionsReport:
     """Turns the probe's output into a report. `start_ns` is the history's zero on the monotonic clock."""
     attempts: list[Attempts] = []
     # The probe may be in the middle of the last line. It prints an attempt when that ends.
@@ -90,9 +90,9 @@ def summary(lines: Iterable[str], start_ns: int) -> ConnectionsReport:
         if (
             last is not None
             and (last.outcome, last.waited_ms) == (outcome, waited_ms)
-            and time_ns - last.last_ns <= LONGEST_GAP_NS
+            and time_ns - last.last_ns <= MAX_GAP_NS
         ):
             last.last_ns, last.count = time_ns, last.count + 1
         else:
             attempts.append(Attempts(time_ns, time_ns, 1, cast(Outcome, outcome), waited_ms))
-    return ConnectionsReport(tuple(attempts[:MOST_ENTRIES]))
+    return ConnectionsReport(tuple(attempts[:MAX_ENTRIES]))

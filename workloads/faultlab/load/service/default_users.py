@@ -19,11 +19,11 @@ def _timeout_ms(config: LoadConfig) -> float:
     """Returns `operationTimeout`, unless the scenario gives these users' only endpoint more time."""
     key = "GET /" if config.speaks == "http" else "TCP connect"
     if config.timeouts and config.timeouts.entry_for(key):
-        return max(config.operation_timeout_ms, config.timeouts.of(key))
+        return max(config.operation_timeout_ms, config.timeouts.timeout_ms_for(key))
     return config.operation_timeout_ms
 
 
-def default_user(config: LoadConfig, take_turn: Callable[[], bool]) -> Any:
+def create_default_user_class(config: LoadConfig, take_turn: Callable[[], bool]) -> Any:
     """Returns the Locust user class.
 
     `take_turn` waits until a request is due, and returns whether there is a schedule.

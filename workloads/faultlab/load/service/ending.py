@@ -20,8 +20,8 @@ from faultlab.contract.audits import GRACE_S
 from faultlab.contract.users import ENDING_LIMIT_S
 from faultlab.load.service.assertions import has_any_assertion
 from faultlab.load.service.audits import Auditor
-from faultlab.load.service.exceptions import NO_ERRORS
-from faultlab.load.service.outcomes import failure
+from faultlab.load.service.exceptions import CONTROL_FLOW_EXCEPTIONS
+from faultlab.load.service.outcomes import classify_failure
 from faultlab.load.service.user_log import UserLog
 
 ON_STOP_LIMIT_S: Final = 10
@@ -33,7 +33,7 @@ ALL_DRAINED: Final = "faultlab-all-drained"
 Method = Callable[..., Any]
 
 
-class Ending:
+class LoadEnding:
     """Runs the end of one process's load: it waits for the users to stop, and calls the file's listeners.
 
     It does nothing unless it is attached.
@@ -66,13 +66,13 @@ class Ending:
         self._environment, self.is_over = environment, False
         events, runner = environment.events, environment.runner
         events.test_start.add_listener(self._on_test_start)
-        runner.stop = self._stop(runner.stop)
+        runner.stop = self._wrap_runner_stop(runner.stop)
         for hook in (events.test_stopping, events.test_stop):
-            hook.fire = self._watched(hook.fire)
-        events.test_stop.fire = self._postponed(events.test_stop.fire, is_ending)
+            hook.fire = self._wrap_as_reporting(hook.fire)
+        events.test_stop.fire = self._wrap_test_stop(events.test_stop.fire, is_ending)
         events.quitting.add_listener(self._on_quitting)
         for kind in (User, TaskSet):
-            kind.run = self._run(kind.run)
+            kind.run = self._wrap_user_run(kind.run)
         self._has_assertions = has_any_assertion(self._log.source)
         self._log.may_audit = self._may_audit
         if isinstance(runner, WorkerRunner):
@@ -81,12 +81,12 @@ class Ending:
         elif isinstance(runner, MasterRunner):
             self._auditor.process = "master"
 
-    def take(self, error: BaseException) -> bool:
+    def record_exception(self, error: BaseException) -> bool:
         """Logs an exception if the end of the load led to it, and returns whether it did."""
         if not self._is_reporting():
             return False
-        if not self._auditor.take(error):
-            self._log.raised_at_end(error)
+        if not self._auditor.record_exception(error):
+            self._log.record_exception_at_end(error)
         return True
 
     def conclude(self, others_are_over: Callable[[], bool] = lambda: True) -> None:
@@ -105,15 +105,15 @@ class Ending:
             if not self._await_stop():
                 self._log.cut_off_after_s = ENDING_LIMIT_S
                 return
-            self._await_turn(others_are_over)
+            self._await_other_processes(others_are_over)
             limit_s = self._timeout_s + GRACE_S
-            listeners = gevent.spawn(self._watched(self._call_listeners))
+            listeners = gevent.spawn(self._wrap_as_reporting(self._call_listeners))
             listeners.join(limit_s)
             if not listeners.ready():
                 self._log.cut_off_after_s = limit_s
-                self._auditor.cut_off()
+                self._auditor.abandon_listener()
         finally:
-            self._log.exit_with(self._environment.process_exit_code)
+            self._log.record_exit_code(self._environment.process_exit_code)
             self.is_over = True
 
     def _await_stop(self) -> bool:
@@ -128,7 +128,7 @@ class Ending:
             gevent.sleep(POLL_S)
         return True
 
-    def _await_turn(self, others_are_over: Callable[[], bool]) -> None:
+    def _await_other_processes(self, others_are_over: Callable[[], bool]) -> None:
         """Waits until this process may audit.
 
         A worker must not see the requests of another's users, and the master is last.
@@ -152,10 +152,10 @@ class Ending:
         is_stop_due, self._is_stop_due = self._is_stop_due, False
         for listener in list(events.test_stop._handlers) if is_stop_due else ():
             self._call(listener, arguments, deadline)
-        for listener in reversed(_of_file(events.quitting)):
+        for listener in reversed(_list_file_listeners(events.quitting)):
             events.quitting.remove_listener(listener)
             self._call(listener, arguments, deadline)
-        for listener in _of_file(events.quit):
+        for listener in _list_file_listeners(events.quit):
             events.quit.remove_listener(listener)
             self._call(listener, {"exit_code": environment.process_exit_code or 0}, deadline)
 
@@ -165,9 +165,11 @@ class Ending:
 
     def _may_audit(self) -> bool:
         events = self._environment.events
-        return self._has_assertions and any(map(_of_file, (events.test_stop, events.quitting, events.quit)))
+        return self._has_assertions and any(
+            map(_list_file_listeners, (events.test_stop, events.quitting, events.quit))
+        )
 
-    def _postponed(self, fire_test_stop: Method, is_ending: Callable[[], bool]) -> Method:
+    def _wrap_test_stop(self, fire_test_stop: Method, is_ending: Callable[[], bool]) -> Method:
         """Wraps the firing of `test_stop`, so that it is postponed while the load is ending."""
 
         def fire(**arguments: Any) -> None:
@@ -196,9 +198,11 @@ class Ending:
     def _on_request(
         self, request_type: Any = "", name: Any = "", exception: Any = None, response: Any = None, **_: Any
     ) -> None:
-        if exception and not isinstance(exception, NO_ERRORS) and self._is_reporting():
+        if exception and not isinstance(exception, CONTROL_FLOW_EXCEPTIONS) and self._is_reporting():
             status = getattr(response, "status_code", None)
-            self._log.failed_at_end(f"{request_type} {name}", failure(exception, status or None)[1])
+            self._log.record_failure_at_end(
+                f"{request_type} {name}", classify_failure(exception, status or None)[1]
+            )
 
     def _is_reporting(self) -> bool:
         """Returns whether this greenlet, or one that spawned it, is in `on_stop` or in a listener of the end.
@@ -215,7 +219,7 @@ class Ending:
             greenlet = spawner() if spawner else None
         return False
 
-    def _watched(self, function: Method) -> Method:
+    def _wrap_as_reporting(self, function: Method) -> Method:
         """Wraps a function, so that its greenlet counts as reporting and its exceptions are logged."""
 
         def call(*arguments: Any, **options: Any) -> Any:
@@ -223,17 +227,17 @@ class Ending:
             self._reporting.append(greenlet)
             try:
                 return function(*arguments, **options)
-            except NO_ERRORS:
+            except CONTROL_FLOW_EXCEPTIONS:
                 raise
             except Exception as error:
-                self.take(error)
+                self.record_exception(error)
                 raise
             finally:
                 self._reporting.remove(greenlet)
 
         return call
 
-    def _stop(self, stop_users: Method) -> Method:
+    def _wrap_runner_stop(self, stop_users: Method) -> Method:
         @wraps(stop_users)
         def stop(*arguments: Any, **options: Any) -> Any:
             request = self._environment.events.request
@@ -248,14 +252,14 @@ class Ending:
 
         return stop
 
-    def _run(self, run_tasks: Method) -> Method:
+    def _wrap_user_run(self, run_tasks: Method) -> Method:
         @wraps(run_tasks)
         def run(owner: Any) -> Any:
             own_on_stop = owner.on_stop
 
             def on_stop() -> Any:
                 # While the load goes on, the requests of `on_stop` are in the history like any others.
-                return self._watched(own_on_stop)() if self._open_stops else own_on_stop()
+                return self._wrap_as_reporting(own_on_stop)() if self._open_stops else own_on_stop()
 
             owner.on_stop = on_stop
             try:
@@ -266,7 +270,7 @@ class Ending:
         return run
 
 
-def _of_file(hook: EventHook) -> list[Method]:
+def _list_file_listeners(hook: EventHook) -> list[Method]:
     """Returns a hook's listeners without Locust's and the lab's own, which end the process."""
     return [
         listener

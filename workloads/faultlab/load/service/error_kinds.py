@@ -12,14 +12,14 @@ from enum import Enum
 from functools import lru_cache
 from typing import Final, Literal
 
-Kind = Literal["status", "notSent", "timeout", "broken", "rejected", "unclassified"]
+ErrorKind = Literal["status", "notSent", "timeout", "broken", "rejected", "unclassified"]
 """`notSent` and `broken` are failed connections, before and after the request may have left."""
 
-_DEEPEST: Final = 8
-_LONGEST_TEXT: Final = 1000
+_MAX_CAUSE_DEPTH: Final = 8
+_MAX_TEXT_LENGTH: Final = 1000
 
 _GRPC_CODE: Final = re.compile(r"\bStatus(?:Code)?\.([A-Z][A-Z_]+)\b|^(UNAVAILABLE)\b")
-_GRPC_KINDS: Final[Mapping[str, Kind]] = {
+_GRPC_KINDS: Final[Mapping[str, ErrorKind]] = {
     "DEADLINE_EXCEEDED": "timeout",
     "UNAVAILABLE": "broken",
     # A server that crashed and a stream that was reset both give these.
@@ -29,7 +29,7 @@ _GRPC_KINDS: Final[Mapping[str, Kind]] = {
     "DATA_LOSS": "unclassified",
 }
 """The kinds of gRPC codes. Any other code is the service's response to the request."""
-_SQL_STATES: Final[Mapping[str, Kind | None]] = {
+_SQL_STATES: Final[Mapping[str, ErrorKind | None]] = {
     "08": "broken",  # Connection exception.
     "57P": "broken",  # The server is shutting down, or starting.
     "53300": "notSent",  # Too many connections.
@@ -39,13 +39,13 @@ _SQL_STATES: Final[Mapping[str, Kind | None]] = {
 """The kinds by SQLSTATE prefix. Any other state is the database's response to the statement."""
 _NO_ROUTE: Final = frozenset({errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EADDRNOTAVAIL})
 
-_OF_LOCUSTS_STATUS: Final = frozenset({"BadStatusCode", "LocustBadStatusCode"})
-_OF_THE_FILE: Final = (AssertionError, LookupError, TypeError, AttributeError, NameError)
+_LOCUST_STATUS_ERRORS: Final = frozenset({"BadStatusCode", "LocustBadStatusCode"})
+_LOCUSTFILE_ERRORS: Final = (AssertionError, LookupError, TypeError, AttributeError, NameError)
 """The exceptions of a check or a bug in the Locust file.
 
 Their messages quote its data, so they are not read.
 """
-_ANSWERS: Final = frozenset(
+_REJECTION_CLASSES: Final = frozenset(
     {
         "ResponseError",  # Locust, redis-py
         "CatchResponseError",
@@ -89,60 +89,62 @@ _PATH: Final = re.compile(r"/[^\s'\",)]+")
 _WORD_BREAK: Final = re.compile(r"(?<![a-z])_|(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 
 
-def classify(error: object, *, has_status: bool = False) -> Kind:
+def classify(error: object, *, has_status: bool = False) -> ErrorKind:
     """Classifies whatever a Locust file gave as `exception`, which may also be text or a library's code.
 
     With `has_status` a response came, so a message may quote its body and is not read.
     """
-    chain = list(causes(error))
-    class_kinds: list[Kind | None] = []
+    chain = list(iter_causes(error))
+    class_kinds: list[ErrorKind | None] = []
     for cause in chain:
-        class_kinds += map(_by_class, class_names(cause))
-    kind_by_class = _strongest(class_kinds)
+        class_kinds += map(_classify_by_class, class_names(cause))
+    kind_by_class = _pick_most_specific(class_kinds)
     if has_status:
         return "status" if any(map(_is_status, chain)) else kind_by_class or "rejected"
     for cause in chain:
-        if kind := _by_code(cause):
+        if kind := _classify_by_code(cause):
             return kind
-    if status_in(error) is not None:
+    if find_status(error) is not None:
         return "status"
-    texts = [_in_words(cause) for cause in chain if not isinstance(cause, _OF_THE_FILE)]
-    kind_by_text = _strongest(map(_by_words, texts))
+    texts = [_normalize_text(cause) for cause in chain if not isinstance(cause, _LOCUSTFILE_ERRORS)]
+    kind_by_text = _pick_most_specific(map(_classify_by_text, texts))
     if kind_by_class:
         # pymongo calls a refused connection a timeout, and socket.io a timeout a connection error.
-        return _strongest((kind_by_class, kind_by_text)) or kind_by_class
+        return _pick_most_specific((kind_by_class, kind_by_text)) or kind_by_class
     # locust-plugins passes on a browser's errors as CatchResponseError.
-    if any(class_names(cause) & (_ANSWERS - {"CatchResponseError"}) for cause in chain):
+    if any(class_names(cause) & (_REJECTION_CLASSES - {"CatchResponseError"}) for cause in chain):
         return "rejected"
     if kind_by_text:
         return kind_by_text
-    is_own = isinstance(error, _OF_THE_FILE) or "CatchResponseError" in class_names(error)
+    is_own = isinstance(error, _LOCUSTFILE_ERRORS) or "CatchResponseError" in class_names(error)
     return "rejected" if is_own else "unclassified"
 
 
-def status_in(error: object) -> int | None:
+def find_status(error: object) -> int | None:
     """Returns the HTTP error status that an error carries or names, for clients that give Locust no
     `response`.
     """
-    chain = list(causes(error))
+    chain = list(iter_causes(error))
     for cause in chain:
         if status := _carried_status(cause):
             return status
-        if _by_code(cause):
+        if _classify_by_code(cause):
             return None
-    if isinstance(error, _OF_THE_FILE) or any(_by_class(name) for name in class_names(chain[-1])):
+    if isinstance(error, _LOCUSTFILE_ERRORS) or any(
+        _classify_by_class(name) for name in class_names(chain[-1])
+    ):
         return None
-    match = _STATUS.search(_in_words(error))
+    match = _STATUS.search(_normalize_text(error))
     return int(match[1] or match[2]) if match else None
 
 
-def causes(error: object) -> Iterator[object]:
+def iter_causes(error: object) -> Iterator[object]:
     """Yields the error, and then the exceptions that libraries or the Locust file wrapped in it."""
-    for _ in range(_DEEPEST):
+    for _ in range(_MAX_CAUSE_DEPTH):
         yield error
         if not isinstance(error, BaseException):
             return
-        wrapped = (_field(error, "original"), error.__cause__, error.__context__, *error.args)
+        wrapped = (_safe_getattr(error, "original"), error.__cause__, error.__context__, *error.args)
         members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
         error = next((inner for inner in (*wrapped, *members) if isinstance(inner, BaseException)), None)
         if error is None:
@@ -153,41 +155,41 @@ def class_names(error: object) -> set[str]:
     return {kind.__name__ for kind in type(error).__mro__}
 
 
-def grpc_code(error: object) -> str | None:
+def find_grpc_code(error: object) -> str | None:
     """Returns the name of a gRPC status, such as `UNAVAILABLE`, from an error or its text; None if there is
     none.
     """
-    if "RpcError" in class_names(error) and callable(code := _field(error, "code")):
-        return str(_field(code(), "name"))
-    if isinstance(error, _OF_THE_FILE):
+    if "RpcError" in class_names(error) and callable(code := _safe_getattr(error, "code")):
+        return str(_safe_getattr(code(), "name"))
+    if isinstance(error, _LOCUSTFILE_ERRORS):
         return None
-    match = _GRPC_CODE.search(str(error)[:_LONGEST_TEXT])
+    match = _GRPC_CODE.search(str(error)[:_MAX_TEXT_LENGTH])
     return match[1] or match[2] if match else None
 
 
-def _by_code(error: object) -> Kind | None:
+def _classify_by_code(error: object) -> ErrorKind | None:
     if _is_status(error):
         return "status"
-    if code := grpc_code(error):
+    if code := find_grpc_code(error):
         return _GRPC_KINDS.get(code, "rejected")
-    if isinstance(state := _field(error, "sqlstate") or _field(error, "pgcode"), str):
+    if isinstance(state := _safe_getattr(error, "sqlstate") or _safe_getattr(error, "pgcode"), str):
         return next((kind for start, kind in _SQL_STATES.items() if state.startswith(start)), "rejected")
     if isinstance(error, OSError) and error.errno in _NO_ROUTE:
         return "notSent"
     # How PyMySQL and mysqlclient say that the connection is closed.
-    if "InterfaceError" in class_names(error) and _field(error, "args") == (0, ""):
+    if "InterfaceError" in class_names(error) and _safe_getattr(error, "args") == (0, ""):
         return "broken"
     return None
 
 
 def _is_status(error: object) -> bool:
-    return bool(_carried_status(error) or class_names(error) & _OF_LOCUSTS_STATUS)
+    return bool(_carried_status(error) or class_names(error) & _LOCUST_STATUS_ERRORS)
 
 
 def _carried_status(error: object) -> int | None:
-    response = _field(error, "response")
-    candidates = [_field(error, name) for name in ("status_code", "status", "errcode")]
-    candidates.append(_field(response, "status_code"))
+    response = _safe_getattr(error, "response")
+    candidates = [_safe_getattr(error, name) for name in ("status_code", "status", "errcode")]
+    candidates.append(_safe_getattr(response, "status_code"))
     if isinstance(response, dict) and isinstance(metadata := response.get("ResponseMetadata"), dict):
         candidates.append(metadata.get("HTTPStatusCode"))  # boto3
     return next(
@@ -196,40 +198,40 @@ def _carried_status(error: object) -> int | None:
 
 
 @lru_cache(maxsize=1024)
-def _by_class(name: str) -> Kind | None:
-    return "broken" if name in _BROKEN_CLASSES else _by_words(_in_words(name))
+def _classify_by_class(name: str) -> ErrorKind | None:
+    return "broken" if name in _BROKEN_CLASSES else _classify_by_text(_normalize_text(name))
 
 
-def _by_words(words: str) -> Kind | None:
-    if _NOT_SENT.search(words):
+def _classify_by_text(text: str) -> ErrorKind | None:
+    if _NOT_SENT.search(text):
         return "notSent"
-    if _TIMEOUT.search(words):
+    if _TIMEOUT.search(text):
         return "timeout"
-    return "broken" if _BROKEN.search(words) else None
+    return "broken" if _BROKEN.search(text) else None
 
 
-def _strongest(kinds: Iterable[Kind | None]) -> Kind | None:
+def _pick_most_specific(kinds: Iterable[ErrorKind | None]) -> ErrorKind | None:
     """Returns the first of `notSent`, `timeout` and `broken` that is among the kinds, or None.
 
     urllib3 derives a refused connection from a timeout, and many libraries wrap a timeout as a connection
     error.
     """
     found = set(kinds)
-    order: tuple[Kind, ...] = ("notSent", "timeout", "broken")
+    order: tuple[ErrorKind, ...] = ("notSent", "timeout", "broken")
     return next((kind for kind in order if kind in found), None)
 
 
-def _in_words(error: object) -> str:
+def _normalize_text(error: object) -> str:
     """Returns an error's text as lower-case words: `read timeout` for `ReadTimeout` and `READ_TIMEOUT`.
 
     URL paths are removed, since one such as `/timeout` says nothing about the error.
     """
-    text = error.name if isinstance(error, Enum) else str(error)[:_LONGEST_TEXT]
+    text = error.name if isinstance(error, Enum) else str(error)[:_MAX_TEXT_LENGTH]
     return _WORD_BREAK.sub(" ", _PATH.sub("", text)).lower()
 
 
-def _field(of: object, name: str) -> object:
+def _safe_getattr(owner: object, name: str) -> object:
     try:
-        return getattr(of, name, None)
+        return getattr(owner, name, None)
     except Exception:  # A library's property may raise anything if there was no answer.
         return None

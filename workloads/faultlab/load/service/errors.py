@@ -9,33 +9,33 @@ from typing import Final
 from faultlab.contract.users import describe_exception
 from faultlab.load.service.masking import SECRETS
 
-LONGEST: Final = 400
+MAX_MESSAGE_LENGTH: Final = 400
 """The most characters of an exception's own message."""
-_SEND_IT: Final = "send it with --include or in locustfile.files"
+_SEND_ADVICE: Final = "send it with --include or in locustfile.files"
 
 
-class Unusable(Exception):
+class LocustfileError(Exception):
     """The locustfile cannot run. The message is a sentence for its author."""
 
 
 @dataclass(frozen=True)
-class Source:
+class UserCode:
     """A Locust file, and the folder that has all its modules."""
 
     file: Path
     root: Path
 
-    def has(self, file_name: str) -> bool:
+    def contains(self, file_name: str) -> bool:
         """Returns whether a file is among the user's own."""
         return file_name.startswith(f"{self.root}/")
 
 
-def explain(error: BaseException, source: Source) -> str:
+def explain(error: BaseException, source: UserCode) -> str:
     """Describes the error and its innermost line in the Locust file or in its modules."""
-    return describe_exception(type(error).__name__, *locate(error, source), message_of(error))
+    return describe_exception(type(error).__name__, *locate(error, source), format_error_message(error))
 
 
-def locate(error: BaseException, source: Source) -> tuple[str, int | None]:
+def locate(error: BaseException, source: UserCode) -> tuple[str, int | None]:
     """Returns the error's innermost file and line in the user's code; the Locust file and None if there is
     none.
     """
@@ -45,17 +45,17 @@ def locate(error: BaseException, source: Source) -> tuple[str, int | None]:
     if isinstance(error, SyntaxError):
         frames.append((error.filename or "", error.lineno))
     for name, line in reversed(frames):
-        if source.has(name):
+        if source.contains(name):
             return os.path.relpath(name, source.file.parent), line
     return source.file.name, None
 
 
-def message_of(error: BaseException) -> str:
+def format_error_message(error: BaseException) -> str:
     """Returns the error's own message on one line and masked, with advice if there is some."""
     text = SECRETS.mask(str(error.msg if isinstance(error, SyntaxError) else error))
-    message = " ".join(text.split())[:LONGEST]
+    message = " ".join(text.split())[:MAX_MESSAGE_LENGTH]
     if isinstance(error, ModuleNotFoundError):
-        message += f"; name its package in locustfile.requirements or, if the module is yours, {_SEND_IT}"
+        message += f"; name its package in locustfile.requirements or, if the module is yours, {_SEND_ADVICE}"
     elif isinstance(error, FileNotFoundError):
-        message += f"; if the load reads this file, {_SEND_IT}"
+        message += f"; if the load reads this file, {_SEND_ADVICE}"
     return message

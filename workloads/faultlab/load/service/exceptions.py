@@ -12,21 +12,23 @@ import locust
 from locust.env import Environment
 from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately, StopTest, StopUser
 
-from faultlab.load.service.errors import Source, explain, locate
+from faultlab.load.service.errors import UserCode, explain, locate
 
-NO_ERRORS: Final = (
+CONTROL_FLOW_EXCEPTIONS: Final = (
     gevent.GreenletExit, StopUser, StopTest, InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately,
 )  # fmt: skip
 """The exceptions that a task raises to steer its user. They are not errors."""
 
 
-def watch(environment: Environment, source: Source, listener: Callable[[BaseException], object]) -> None:
+def watch_exceptions(
+    environment: Environment, source: UserCode, listener: Callable[[BaseException], object]
+) -> None:
     """Calls `listener` with each exception of the file, in the greenlet that raised it, and possibly more
     than once.
     """
 
     def report(error: BaseException | None) -> None:
-        if error is not None and not isinstance(error, NO_ERRORS):
+        if error is not None and not isinstance(error, CONTROL_FLOW_EXCEPTIONS):
             listener(error)
 
     def on_log_record(record: logging.LogRecord) -> bool:
@@ -50,18 +52,18 @@ def watch(environment: Environment, source: Source, listener: Callable[[BaseExce
     hub.print_exception = on_greenlet_error
 
 
-def watch_runner(runner: Any, source: Source, fail: Callable[[str], None]) -> None:
+def watch_runner(runner: Any, source: UserCode, fail: Callable[[str], None]) -> None:
     """Fails the load if its shape or a user's constructor raises: Locust starts no more users then."""
 
-    def guard(method: Callable[..., Any], what: str) -> Callable[..., Any]:
+    def guard(method: Callable[..., Any], description: str) -> Callable[..., Any]:
         @wraps(method)
         def call(*arguments: Any, **options: Any) -> Any:
             try:
                 return method(*arguments, **options)
-            except NO_ERRORS:
+            except CONTROL_FLOW_EXCEPTIONS:
                 raise
             except Exception as error:
-                fail(f"{what}: {explain(error, source)}")
+                fail(f"{description}: {explain(error, source)}")
                 raise
 
         return call

@@ -15,11 +15,11 @@ from types import FrameType
 from typing import Any, Final, NamedTuple
 
 from faultlab.contract.locustfile.left_behind import Access, LeftBehind, Miss
-from faultlab.load.service.errors import Source
-from faultlab.load.service.missed_files import MissedFiles, Request
+from faultlab.load.service.errors import UserCode
+from faultlab.load.service.missed_files import FileRequest, MissedFiles
 
-MOST_MISSES: Final = 20
-_MOST_REMEMBERED: Final = 4096
+MAX_MISSES: Final = 20
+_CACHE_SIZE: Final = 4096
 _EVENTS: Final = frozenset(
     {"open", "os.listdir", "os.scandir", "glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob"}
 )
@@ -45,11 +45,11 @@ class FileWatch:
     There is one in a process, since an audit hook cannot be removed. Forked workers inherit it.
     """
 
-    def __init__(self, left: LeftBehind, source: Source) -> None:
+    def __init__(self, left_behind: LeftBehind, source: UserCode) -> None:
         self._source = source
-        self._files = MissedFiles(left, source.root)
+        self._files = MissedFiles(left_behind, source.root)
         # A task may make the same request thousands of times in a second.
-        self._missed_by = lru_cache(_MOST_REMEMBERED)(self._files.missed_by)
+        self._missed_by = lru_cache(_CACHE_SIZE)(self._files.missed_by)
         self._noted: dict[tuple[Access, str], tuple[list[str], _Caller]] = {}
 
     def install(self) -> None:
@@ -58,7 +58,7 @@ class FileWatch:
         sys.meta_path.append(self)
         for name in ("stat", "access"):
             real = getattr(os, name)
-            watched = self._watched(real)
+            watched = self._wrap_probe(real)
             setattr(os, name, watched)
             # shutil and others look a function up in these sets before they pass it such an argument.
             for supporting in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
@@ -71,7 +71,7 @@ class FileWatch:
         for (access, requested), (names, caller) in list(self._noted.items()):
             names[:] = self._files.still_missed(access, requested, names)
             if names:
-                misses.append(self._files.miss(access, requested, names, caller.file, caller.line))
+                misses.append(self._files.build_miss(access, requested, names, caller.file, caller.line))
         return tuple(misses)
 
     def find_spec(self, name: str, path: Sequence[str] | None, _target: object = None) -> None:
@@ -81,9 +81,9 @@ class FileWatch:
         """
         for folder in sys.path if path is None else path:
             if isinstance(folder, str):
-                self._note("import", os.path.join(folder, name.rpartition(".")[2]))
+                self._record_access("import", os.path.join(folder, name.rpartition(".")[2]))
 
-    def _watched(self, probe: Callable[..., Any]) -> Callable[..., Any]:
+    def _wrap_probe(self, probe: Callable[..., Any]) -> Callable[..., Any]:
         @wraps(probe)
         def watched(path: Any, *arguments: Any, **options: Any) -> Any:
             found: Any = False
@@ -91,7 +91,7 @@ class FileWatch:
                 found = probe(path, *arguments, **options)
             finally:
                 if found is False:
-                    self._note("probe", path)
+                    self._record_access("probe", path)
             return found
 
         return watched
@@ -102,33 +102,35 @@ class FileWatch:
         if event == "open":
             path, _, flags = arguments
             if not flags & os.O_CREAT:
-                self._note("open", path)
+                self._record_access("open", path)
         elif event == "glob.glob/2":
             pattern, is_recursive, root, _ = arguments
             with suppress(TypeError):
                 pattern = os.fsdecode(pattern) if is_recursive else os.fsdecode(pattern).replace("**", "*")
-                self._note("glob", os.path.join(os.fsdecode(root or ""), pattern))
+                self._record_access("glob", os.path.join(os.fsdecode(root or ""), pattern))
         elif event.startswith("pathlib."):
             folder, pattern = arguments
-            self._note("glob", f"{folder}/**/{pattern}" if event.endswith("rglob") else f"{folder}/{pattern}")
+            self._record_access(
+                "glob", f"{folder}/**/{pattern}" if event.endswith("rglob") else f"{folder}/{pattern}"
+            )
         else:
-            self._note("list", arguments[0] or ".")
+            self._record_access("list", arguments[0] or ".")
 
-    def _note(self, access: Access, path: Any) -> None:
+    def _record_access(self, access: Access, path: Any) -> None:
         try:
-            request = Request(access, os.fsdecode(path), os.getcwd())
+            request = FileRequest(access, os.fsdecode(path), os.getcwd())
         except (TypeError, OSError):
             return  # A file descriptor, or a working directory that is gone. The call itself deals with both.
         requested, names = self._missed_by(request)
-        if not names or (access, requested) in self._noted or (caller := self._caller(access)) is None:
+        if not names or (access, requested) in self._noted or (caller := self._find_caller(access)) is None:
             return
         if caller.by_library:
             requested, names = self._missed_by(request._replace(by_library=True))
-        is_full = sum(bool(missed) for missed, _ in self._noted.values()) >= MOST_MISSES
-        if names and not is_full and _counts(access, caller):
+        is_full = sum(bool(missed) for missed, _ in self._noted.values()) >= MAX_MISSES
+        if names and not is_full and _shows_need(access, caller):
             self._noted[access, requested] = list(names), caller
 
-    def _caller(self, access: Access) -> _Caller | None:
+    def _find_caller(self, access: Access) -> _Caller | None:
         """Returns the user's frame that caused this access, directly or through a library; None if there is
         none.
         """
@@ -137,7 +139,7 @@ class FileWatch:
         frame: FrameType | None = sys._getframe()
         while frame is not None:
             file = frame.f_code.co_filename
-            if self._source.has(file):
+            if self._source.contains(file):
                 file = os.path.relpath(file, self._source.file.parent)
                 return _Caller(file, frame.f_lineno, by_library, functions)
             if file.startswith("<frozen importlib") and access != "import":
@@ -149,7 +151,7 @@ class FileWatch:
         return None
 
 
-def _counts(access: Access, caller: _Caller) -> bool:
+def _shows_need(access: Access, caller: _Caller) -> bool:
     """Returns whether an access shows that the load needs the files."""
     if access == "list":
         return caller.functions <= _LISTING_FUNCTIONS

@@ -10,7 +10,7 @@ from locust import TaskSet, User, clients
 from locust.contrib import fasthttp
 from locust.env import Environment
 
-from faultlab.load.service.exceptions import NO_ERRORS
+from faultlab.load.service.exceptions import CONTROL_FLOW_EXCEPTIONS
 from faultlab.load.service.worker import ServiceWorker
 
 _PENDING: Final = "_faultlab_request"
@@ -21,24 +21,24 @@ Method = Callable[..., Any]
 def install(worker: ServiceWorker, environment: Environment) -> None:
     """Patches Locust, so that from now on the worker learns of all users and requests of this process."""
     for session in (clients.HttpSession, fasthttp.FastHttpSession):
-        session.request = _request(worker, session.request)
+        session.request = _wrap_request(worker, session.request)
     for response in (clients.ResponseContextManager, fasthttp.ResponseContextManager):
-        response.__exit__ = _exit(worker, response.__exit__)
-    User.start = _start(worker, User.start)
-    User.stop = _stop(worker, User.stop)
-    TaskSet.execute_next_task = _execute(worker, TaskSet.execute_next_task)
+        response.__exit__ = _wrap_response_exit(worker, response.__exit__)
+    User.start = _wrap_user_start(worker, User.start)
+    User.stop = _wrap_user_stop(worker, User.stop)
+    TaskSet.execute_next_task = _wrap_execute_task(worker, TaskSet.execute_next_task)
     # Before the locustfile's own listeners, which may raise StopUser.
     environment.events.request._handlers.insert(0, worker.on_request)
 
 
-def _request(worker: ServiceWorker, send: Method) -> Method:
+def _wrap_request(worker: ServiceWorker, send: Method) -> Method:
     reporting = worker.reporting
 
     @wraps(send)
     def request(session: Any, method: Any, url: Any, name: Any = None, *more: Any, **options: Any) -> Any:
         greenlet = getcurrent()
         outer = reporting.get(greenlet)  # An auth hook may send a request within another one.
-        begun = reporting[greenlet] = worker.begin(
+        begun = reporting[greenlet] = worker.begin_request(
             greenlet, method, name or getattr(session, "request_name", None) or url
         )
         try:
@@ -52,10 +52,10 @@ def _request(worker: ServiceWorker, send: Method) -> Method:
                 setattr(response, _PENDING, begun)
             return response
         except GreenletExit:
-            worker.cut_off(begun)
+            worker.record_abandoned(begun)
             raise
         except BaseException as error:
-            worker.unreported(begun, error)
+            worker.record_unreported(begun, error)
             raise
         finally:
             if outer is None:
@@ -66,7 +66,7 @@ def _request(worker: ServiceWorker, send: Method) -> Method:
     return request
 
 
-def _exit(worker: ServiceWorker, leave: Method) -> Method:
+def _wrap_response_exit(worker: ServiceWorker, leave: Method) -> Method:
     @wraps(leave)
     def __exit__(response: Any, kind: Any, error: BaseException | None, traceback: Any) -> Any:
         request = response.__dict__.pop(_PENDING, None)
@@ -79,22 +79,24 @@ def _exit(worker: ServiceWorker, leave: Method) -> Method:
         finally:
             # Locust fires no event if the block raised, as `response.json()` does on an error page.
             if worker.reporting.pop(greenlet, None) is not None:
-                worker.unreported(request, None if isinstance(error, NO_ERRORS) else error)
+                worker.record_unreported(
+                    request, None if isinstance(error, CONTROL_FLOW_EXCEPTIONS) else error
+                )
 
     return __exit__
 
 
-def _start(worker: ServiceWorker, spawn: Method) -> Method:
+def _wrap_user_start(worker: ServiceWorker, spawn: Method) -> Method:
     @wraps(spawn)
     def start(user: Any, group: Any) -> Any:
         greenlet = spawn(user, group)
-        worker.user_started(greenlet, type(user).__name__)
+        worker.on_user_started(greenlet, type(user).__name__)
         return greenlet
 
     return start
 
 
-def _stop(worker: ServiceWorker, end: Method) -> Method:
+def _wrap_user_stop(worker: ServiceWorker, end: Method) -> Method:
     @wraps(end)
     def stop(user: Any, *more: Any, **options: Any) -> Any:
         if getcurrent() is not user.greenlet:  # A task may call `self.stop()`.
@@ -104,7 +106,7 @@ def _stop(worker: ServiceWorker, end: Method) -> Method:
     return stop
 
 
-def _execute(worker: ServiceWorker, run: Method) -> Method:
+def _wrap_execute_task(worker: ServiceWorker, run: Method) -> Method:
     completed = worker.log.completed_tasks
 
     @wraps(run)
@@ -116,9 +118,9 @@ def _execute(worker: ServiceWorker, run: Method) -> Method:
             worker.end_setup()
         try:
             run(tasks)
-        except NO_ERRORS as signal:
+        except CONTROL_FLOW_EXCEPTIONS as signal:
             if isinstance(signal, GreenletExit):
-                worker.cut_off_wait(user)
+                worker.record_abandoned_wait(user)
             completed.add(name)
             raise
         completed.add(name)

@@ -16,16 +16,16 @@ from typing import Any, Final
 
 from gevent import Greenlet
 
-from faultlab.load.service.assertions import assertions_in, has_assertion, tuple_assertions
-from faultlab.load.service.errors import Source
+from faultlab.load.service.assertions import find_assertions, find_tuple_assertions, has_assertion
+from faultlab.load.service.errors import UserCode
 from faultlab.load.service.loose_ends import LooseEnds
-from faultlab.load.service.outcomes import failure, is_unanswered
+from faultlab.load.service.outcomes import classify_failure, is_unanswered
 
-TRY_AGAIN: Final = frozenset({408, 429})
+RETRYABLE_STATUSES: Final = frozenset({408, 429})
 """Like 5xx, these statuses say nothing about the data that was asked for."""
-MOST_CALLS: Final = 10_000
+MAX_TRACKED_CALLS: Final = 10_000
 """Further calls without a response count as unanswered, even if they are repeated with success."""
-MOST_PLACES: Final = 200
+MAX_LOCATIONS: Final = 200
 
 
 class ListenerTrace:
@@ -33,7 +33,7 @@ class ListenerTrace:
     spawns.
     """
 
-    def __init__(self, source: Source) -> None:
+    def __init__(self, source: UserCode) -> None:
         self.has_assertion = False
         """Whether a function that ran has an assertion, reached or not."""
         self.got_response = False
@@ -46,14 +46,14 @@ class ListenerTrace:
         """The error of each call that has not been repeated with success."""
 
     def start(self) -> None:
-        Greenlet.add_spawn_callback(self.loose_ends.spawned)
+        Greenlet.add_spawn_callback(self.loose_ends.on_spawn)
         threading.settrace(self._on_call)  # For gevent's pool of real threads.
         sys.settrace(self._on_call)
 
     def stop(self) -> None:
         sys.settrace(None)
         threading.settrace(None)
-        Greenlet.remove_spawn_callback(self.loose_ends.spawned)
+        Greenlet.remove_spawn_callback(self.loose_ends.on_spawn)
 
     @property
     def unanswered(self) -> str:
@@ -64,15 +64,15 @@ class ListenerTrace:
     def reached(self) -> tuple[str, ...]:
         """The locations of the assertions that ran."""
         folder = self._source.file.parent
-        first = sorted(self._reached)[:MOST_PLACES]
-        return tuple(place_of(os.path.relpath(file, folder), line) for file, line in first)
+        first = sorted(self._reached)[:MAX_LOCATIONS]
+        return tuple(format_location(os.path.relpath(file, folder), line) for file, line in first)
 
     @property
     def always_true(self) -> str:
         """The location of an assertion that ran and cannot fail; empty if there is none."""
         for file, line in sorted(self._reached):
-            if line in tuple_assertions(file):
-                return place_of(os.path.relpath(file, self._source.file.parent), line)
+            if line in find_tuple_assertions(file):
+                return format_location(os.path.relpath(file, self._source.file.parent), line)
         return ""
 
     def _on_call(self, frame: FrameType, _event: str, _argument: Any) -> Any:
@@ -80,64 +80,68 @@ class ListenerTrace:
             frame.f_trace_lines = has_assertion(frame.f_code)
             self.has_assertion |= frame.f_trace_lines
             self.called.add(frame.f_code)
-            self.loose_ends.entered(frame)
-            return self._in_own_code
+            self.loose_ends.on_enter(frame)
+            return self._trace_own_code
         is_called_by_user = frame.f_back is not None and self._is_own(frame.f_back)
         is_start = is_called_by_user and frame.f_code.co_name == "start"
         if is_start and isinstance(thread := frame.f_locals.get("self"), threading.Timer):
-            self.loose_ends.timer_started(thread)
+            self.loose_ends.on_timer_start(thread)
         # HTTP clients call their central method `request`. In `pool.map(session.get, urls)` a library calls
         # it.
         if is_called_by_user or frame.f_code.co_name == "request":
             frame.f_trace_lines = False
-            return self._in_library
+            return self._trace_library_call
         return None
 
-    def _in_own_code(self, frame: FrameType, event: str, argument: Any) -> Any:
+    def _trace_own_code(self, frame: FrameType, event: str, argument: Any) -> Any:
         file = frame.f_code.co_filename
-        if event == "line" and frame.f_lineno in assertions_in(file):
+        if event == "line" and frame.f_lineno in find_assertions(file):
             self._reached.add((file, frame.f_lineno))
-            self.loose_ends.reached(frame)
+            self.loose_ends.on_assertion(frame)
         elif event == "return":
-            self.loose_ends.left(frame)
+            self.loose_ends.on_return(frame)
         elif event == "exception":
             _, error, traceback = argument
-            self.loose_ends.raised(frame, error, traceback)
-            self._raised(error, traceback)
-        return self._in_own_code
+            self.loose_ends.on_exception(frame, error, traceback)
+            self._on_exception(error, traceback)
+        return self._trace_own_code
 
-    def _in_library(self, frame: FrameType, event: str, result: Any) -> Any:
+    def _trace_library_call(self, frame: FrameType, event: str, result: Any) -> Any:
         if event == "return":
-            status = _status_of(result)
+            status = _get_status(result)
             self.got_response |= status is not None
-            if error := _error_of(status):
-                self._note(_call_of(frame), error)
-            elif self._unanswered and (call := _call_of(frame)) is not None:
+            if error := _describe_unanswered_status(status):
+                self._record_unanswered(_identify_call(frame), error)
+            elif self._unanswered and (call := _identify_call(frame)) is not None:
                 # A frame that raises returns too. Its caller then gets the exception, and notes it again.
                 self._unanswered.pop(call, None)
-        return self._in_library
+        return self._trace_library_call
 
-    def _raised(self, error: BaseException, traceback: TracebackType | None) -> None:
+    def _on_exception(self, error: BaseException, traceback: TracebackType | None) -> None:
         callee = traceback.tb_next.tb_frame if traceback and traceback.tb_next else None
         # gevent.Timeout is no Exception. With it, a listener limits its own wait.
         if not isinstance(error, Exception) or (callee is not None and self._is_own(callee)):
             return
-        text = failure(error, None)[1] if is_unanswered(error) else _error_of(_status_of(error))
+        text = (
+            classify_failure(error, None)[1]
+            if is_unanswered(error)
+            else _describe_unanswered_status(_get_status(error))
+        )
         if text:
-            self._note(None if callee is None else _call_of(callee), text)
+            self._record_unanswered(None if callee is None else _identify_call(callee), text)
 
-    def _note(self, call: Hashable, error: str) -> None:
-        self._unanswered.setdefault(call if len(self._unanswered) < MOST_CALLS else None, error)
+    def _record_unanswered(self, call: Hashable, error: str) -> None:
+        self._unanswered.setdefault(call if len(self._unanswered) < MAX_TRACKED_CALLS else None, error)
 
     def _is_own(self, frame: FrameType) -> bool:
-        return self._source.has(frame.f_code.co_filename)
+        return self._source.contains(frame.f_code.co_filename)
 
 
-def place_of(file: str, line: int | None) -> str:
+def format_location(file: str, line: int | None) -> str:
     return f"{file}, line {line}"
 
 
-def _call_of(frame: FrameType) -> Hashable:
+def _identify_call(frame: FrameType) -> Hashable:
     """Identifies a call by its function and what it requests, such as a URL, a key or a query with values.
 
     Returns None if no text is among the arguments: such calls cannot be told apart.
@@ -152,7 +156,7 @@ def _call_of(frame: FrameType) -> Hashable:
     return None
 
 
-def _status_of(value: object) -> int | None:
+def _get_status(value: object) -> int | None:
     """Returns the status of any HTTP client's response, or of urllib's HTTPError; None for other values."""
     kind = type(value).__name__
     if "Response" not in kind and kind != "HTTPError":
@@ -164,8 +168,10 @@ def _status_of(value: object) -> int | None:
     return None
 
 
-def _error_of(status: int | None) -> str:
+def _describe_unanswered_status(status: int | None) -> str:
     """Returns an error text if the status is no real response; empty otherwise, as for 404."""
     if status == 0:  # Locust's clients return this in place of an exception.
         return "no answer"
-    return f"status: {status}" if status is not None and (status >= 500 or status in TRY_AGAIN) else ""
+    return (
+        f"status: {status}" if status is not None and (status >= 500 or status in RETRYABLE_STATUSES) else ""
+    )

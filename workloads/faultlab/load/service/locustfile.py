@@ -16,9 +16,9 @@ from locust.env import Environment
 from locust.runners import WorkerRunner
 from locust.util.load_locustfile import is_shape_class, is_user_class
 
-from faultlab.contract.audits import TIMEOUT_VARIABLE, timeout_in
+from faultlab.contract.audits import TIMEOUT_VARIABLE, read_audit_timeout_s
 from faultlab.contract.load import LoadConfig, LoadStatus
-from faultlab.contract.locustfile.left_behind import with_misses
+from faultlab.contract.locustfile.left_behind import append_misses
 from faultlab.load.coordinator import Coordinator
 from faultlab.load.routes import add_routes
 from faultlab.load.service import (
@@ -34,25 +34,25 @@ from faultlab.load.service import (
     tls,
 )
 from faultlab.load.service.connection_probe import ConnectionProbe
-from faultlab.load.service.ending import ALL_DRAINED, Ending
-from faultlab.load.service.errors import Source, Unusable
+from faultlab.load.service.ending import ALL_DRAINED, LoadEnding
+from faultlab.load.service.errors import LocustfileError, UserCode
 from faultlab.load.service.masking import SECRETS, mask_pages
-from faultlab.load.service.settings import host_of
-from faultlab.load.service.user_classes import WantedClasses
+from faultlab.load.service.settings import build_host
+from faultlab.load.service.user_classes import UserClassTracker
 from faultlab.load.service.user_log import UserLog, merge_reports
 from faultlab.load.service.worker import ServiceWorker
 
 CONFIG = msgspec.json.decode(Path(os.environ["FAULTLAB_LOAD_CONFIG"]).read_bytes(), type=LoadConfig)
 START_NS = int(os.environ["FAULTLAB_LOAD_START_NS"])
 SOURCE = (
-    Source(Path(default_users.__file__), Path(default_users.__file__).parent)
+    UserCode(Path(default_users.__file__), Path(default_users.__file__).parent)
     if CONFIG.locustfile is None
     else own_file.working_copy(CONFIG.locustfile, Path(CONFIG.data_dir))
 )
 LOG = UserLog(SOURCE, lambda: time.monotonic_ns() - START_NS)
-AUDIT_TIMEOUT_S = timeout_in({} if CONFIG.locustfile is None else CONFIG.locustfile.env)
-ENDING = Ending(LOG, AUDIT_TIMEOUT_S)
-WANTED = WantedClasses()
+AUDIT_TIMEOUT_S = read_audit_timeout_s({} if CONFIG.locustfile is None else CONFIG.locustfile.env)
+ENDING = LoadEnding(LOG, AUDIT_TIMEOUT_S)
+USER_CLASSES = UserClassTracker()
 PROBE = ConnectionProbe(CONFIG, START_NS)
 
 
@@ -61,17 +61,17 @@ def _new_worker(number: int) -> ServiceWorker:
     return ServiceWorker(CONFIG, LOG, ENDING, number=number, start_ns=START_NS)
 
 
-class _Coordinator(Coordinator[ServiceWorker]):
+class _ServiceCoordinator(Coordinator[ServiceWorker]):
     def status(self) -> LoadStatus:
         status = super().status()
         message = status.message
         worker_reports = [report.users for report in self._reports.values() if report.users]
         if status.phase == "failed":
-            message = with_misses(message, merge_reports([LOG.report(), *worker_reports]).misses)
+            message = append_misses(message, merge_reports([LOG.report(), *worker_reports]).misses)
         return msgspec.structs.replace(
             status,
             message=SECRETS.mask(message),
-            set_aside=own_settings.set_aside(),
+            set_aside=own_settings.get_ignored_names(),
             secret_settings=None if CONFIG.locustfile is None else SECRETS.declared,
             may_audit=LOG.may_audit() or any(report.may_audit for report in worker_reports),
         )
@@ -80,10 +80,10 @@ class _Coordinator(Coordinator[ServiceWorker]):
         super().finish()
         if self.worker is None:
             # The master's listeners may sum up what those of the workers have sent.
-            ENDING.conclude(lambda: all(phase in ("finished", "failed") for phase in self._phases()))
+            ENDING.conclude(lambda: all(phase in ("finished", "failed") for phase in self._worker_phases()))
 
     def history(self) -> Iterator[bytes]:
-        LOG.needed_users = WANTED.needed_users()
+        LOG.needed_users = USER_CLASSES.needed_users()
         return super().history()
 
     def _last_events(self) -> Iterator[bytes]:
@@ -93,8 +93,8 @@ class _Coordinator(Coordinator[ServiceWorker]):
         PROBE.stop()
         super()._drain()
 
-    def _take_report(self, environment: Environment, msg: Any, **_: Any) -> None:
-        super()._take_report(environment, msg)
+    def _handle_report(self, environment: Environment, msg: Any, **_: Any) -> None:
+        super()._handle_report(environment, msg)
         is_waiting = (
             CONFIG.locustfile is not None
             and self._closing
@@ -103,12 +103,12 @@ class _Coordinator(Coordinator[ServiceWorker]):
         if is_waiting and all(report.drained or report.phase == "failed" for report in self.reports()):
             environment.runner.send_message(ALL_DRAINED, client_id=msg.node_id)
 
-    def _phase(self, phases: list[str]) -> Any:
-        phase = super()._phase(phases)
+    def _combine_phases(self, phases: list[str]) -> Any:
+        phase = super()._combine_phases(phases)
         return "finishing" if phase == "finished" and not ENDING.is_over else phase
 
 
-coordinator = _Coordinator(CONFIG, START_NS, _new_worker, LOG)
+coordinator = _ServiceCoordinator(CONFIG, START_NS, _new_worker, LOG)
 
 
 @events.init.add_listener
@@ -116,8 +116,10 @@ def _on_init(environment: Environment, **_: Any) -> None:
     if CONFIG.locustfile is not None:
         SECRETS.learn_options(get_parser()._actions, vars(environment.parsed_options))
     coordinator.attach(environment)
-    on_exception = coordinator.worker.user_failed if coordinator.worker else LOG.raised
-    exceptions.watch(environment, SOURCE, lambda error: ENDING.take(error) or on_exception(error))
+    on_exception = coordinator.worker.on_user_exception if coordinator.worker else LOG.record_exception
+    exceptions.watch_exceptions(
+        environment, SOURCE, lambda error: ENDING.record_exception(error) or on_exception(error)
+    )
     exceptions.watch_runner(environment.runner, SOURCE, coordinator.fail)
     if coordinator.worker is not None:
         hooks.install(coordinator.worker, environment)
@@ -129,7 +131,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
     # Without a page Locust ends the process by itself, with the file's listeners and its exit code.
     if CONFIG.locustfile is not None and not environment.parsed_options.headless:
         ENDING.attach(environment, lambda: coordinator.phase == "finishing")
-        WANTED.attach(environment)
+        USER_CLASSES.attach(environment)
     add_routes(coordinator, environment)
     if environment.web_ui is not None:
         mask_pages(environment.web_ui.app)
@@ -144,7 +146,7 @@ def _on_quitting(environment: Environment, **_: Any) -> None:
 
 def _take_turn() -> bool:
     assert coordinator.worker is not None, "users run in workers"
-    return coordinator.worker.take_turn()
+    return coordinator.worker.wait_for_schedule()
 
 
 def _request_failed() -> bool:
@@ -152,37 +154,39 @@ def _request_failed() -> bool:
     return coordinator.worker.user_of(getcurrent()).after == "failure"
 
 
-def _classes() -> dict[str, Any]:
+def _load_classes() -> dict[str, Any]:
     """Imports the user's file, and returns its user and shape classes by name. Raises `LocustfileError`."""
     if CONFIG.locustfile is None:
-        user = default_users.default_user(CONFIG, _take_turn)
+        user = default_users.create_default_user_class(CONFIG, _take_turn)
         return {user.__name__: user}
-    own_settings.set_variables(CONFIG.locustfile, host_of(CONFIG))
+    own_settings.set_variables(CONFIG.locustfile, build_host(CONFIG))
     os.environ[TIMEOUT_VARIABLE] = str(math.ceil(AUDIT_TIMEOUT_S))
-    names = own_file.names_in(SOURCE, CONFIG.locustfile.env.get("PYTHONPATH", ""))
+    names = own_file.import_globals(SOURCE, CONFIG.locustfile.env.get("PYTHONPATH", ""))
     users = {name: value for name, value in names.items() if is_user_class(value)}
     shapes = {name: value for name, value in names.items() if is_shape_class(value)}
     if not users and any(name.startswith(("test", "Test")) for name in names):
-        users = pytest_style.users_of(SOURCE, _request_failed)
-    own_settings.remove_lab_variables(host_of(CONFIG))
+        users = pytest_style.create_user_classes(SOURCE, _request_failed)
+    own_settings.remove_lab_variables(build_host(CONFIG))
     events.init_command_line_parser.add_listener(secret_arguments.take_from_secrets)
     if not users:
-        raise Unusable(
+        raise LocustfileError(
             f"{SOURCE.file.name} has no user class: write one such as `class Visitor(HttpUser)` with a @task"
         )
     if shapes and CONFIG.shape is not None:
-        raise Unusable(f"{SOURCE.file.name} has the LoadTestShape {next(iter(shapes))}: leave spec.shape out")
+        raise LocustfileError(
+            f"{SOURCE.file.name} has the LoadTestShape {next(iter(shapes))}: leave spec.shape out"
+        )
     return users | shapes
 
 
 if CONFIG.ca_file is not None:
-    tls.trust(host_of(CONFIG), CONFIG.ca_file, CONFIG.server_name)
+    tls.trust_ca(build_host(CONFIG), CONFIG.ca_file, CONFIG.server_name)
 if CONFIG.locustfile is not None and CONFIG.locustfile.left_behind:
     LOG.misses = own_file.watch_files(CONFIG.locustfile.left_behind, SOURCE).misses
 try:
-    _CLASSES = _classes()
-except Unusable as error:
-    raise Unusable(with_misses(str(error), LOG.misses())) from error
+    _CLASSES = _load_classes()
+except LocustfileError as error:
+    raise LocustfileError(append_misses(str(error), LOG.misses())) from error
 # Locust looks for classes among this module's globals, and settings such as LOCUST_USER_CLASSES name them.
 # The prefix keeps one from replacing a global of ours.
 globals().update({f"own.{name}" if name in globals() else name: cls for name, cls in _CLASSES.items()})

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from faultlab.contract.timeouts import Timeouts
 
-MOST_NAMES: Final = 1024
+MAX_CACHED_NAMES: Final = 1024
 _ORIGIN: Final = re.compile(r"^https?://[^/]*")
 """An open request is known by its URL, of which Locust will report only the path."""
 
@@ -16,7 +16,7 @@ class LongRequests:
 
     def __init__(self, timeouts: Timeouts) -> None:
         self._timeouts = timeouts
-        self._timeout_ms = lru_cache(MOST_NAMES)(timeouts.of)
+        self._timeout_ms = lru_cache(MAX_CACHED_NAMES)(timeouts.timeout_ms_for)
         self.exist = timeouts.longest_ms > timeouts.request_ms
 
     def is_in_time(self, method: Any, name: Any, waited_ms: float) -> bool:

@@ -18,15 +18,22 @@ from typing import Final, NamedTuple
 import gevent
 from gevent.monkey import get_original
 
-from faultlab.load.service.blocking import SAMPLE_NS, SHORT_DELAY_NS, Place, Sample, Stall, Stalls
-from faultlab.load.service.errors import Source
+from faultlab.load.service.blocking import (
+    SAMPLE_NS,
+    SHORT_DELAY_NS,
+    CodeLocation,
+    Sample,
+    Stall,
+    StallDetector,
+)
+from faultlab.load.service.errors import UserCode
 from faultlab.load.service.masking import SECRETS
 
 SCHEDSTAT: Final = Path("/proc/thread-self/schedstat")
 """The file whose second number is the time that the thread has waited for a core."""
-MOST_SAMPLES: Final = 20_000
+MAX_SAMPLES: Final = 20_000
 """The limit on stored samples. Only the last quarter of an hour of a longer stall is examined."""
-SAMPLE_AWAITED_NS: Final = 2_000_000_000
+MAX_SAMPLE_WAIT_NS: Final = 2_000_000_000
 LOGGED_AFTER_NS: Final = 10_000_000_000
 """After a stall this long, its line is written to the log: a call that never returns lets the load serve
 nothing.
@@ -61,22 +68,24 @@ class LoopWatch:
     Create it in the main thread, after Locust has forked its workers.
     """
 
-    def __init__(self, source: Source, is_running: Callable[[], bool], note: Callable[[Stall], None]) -> None:
+    def __init__(
+        self, source: UserCode, is_running: Callable[[], bool], on_stall: Callable[[Stall], None]
+    ) -> None:
         """`on_stall` gets each stall that began while `is_running` was true. It needs the file SCHEDSTAT."""
-        self._source, self._is_running, self._note = source, is_running, note
+        self._source, self._is_running, self._on_stall = source, is_running, on_stall
         self._main = _thread_id()
         self._cpu_clock = time.pthread_getcpuclockid(self._main)
         self._schedstat = os.open(SCHEDSTAT, os.O_RDONLY)
-        self._samples: deque[Sample] = deque(maxlen=MOST_SAMPLES)
+        self._samples: deque[Sample] = deque(maxlen=MAX_SAMPLES)
         self._due_ns = time.monotonic_ns()
         """When the loop should next wake `_measure_delays`."""
 
     def start(self) -> None:
-        _start_thread(self._sample, ())
-        gevent.spawn(self._beat)
+        _start_thread(self._sample_forever, ())
+        gevent.spawn(self._measure_delays)
 
-    def _beat(self) -> None:
-        stalls, samples = Stalls(), self._samples
+    def _measure_delays(self) -> None:
+        stalls, samples = StallDetector(), self._samples
         delays: deque[tuple[int, int]] = deque()
         while True:
             self._due_ns = time.monotonic_ns() + SAMPLE_NS
@@ -87,23 +96,23 @@ class LoopWatch:
                 delays.append((self._due_ns, now_ns))
             # Only a sample from after a delay knows how long the thread waited for a core in it. A stall
             # must be reported even if none comes.
-            known_until_ns = max(samples[-1].at_ns if samples else 0, now_ns - SAMPLE_AWAITED_NS)
+            known_until_ns = max(samples[-1].at_ns if samples else 0, now_ns - MAX_SAMPLE_WAIT_NS)
             while delays and delays[0][1] < known_until_ns:
-                if stall := stalls.after_delay(*delays.popleft(), list(samples)):
-                    self._note(stall)
+                if stall := stalls.add_delay(*delays.popleft(), list(samples)):
+                    self._on_stall(stall)
             needed_from_ns = delays[0][0] if delays else now_ns
             while samples and samples[0].at_ns < needed_from_ns:
                 samples.popleft()
 
-    def _sample(self) -> None:
+    def _sample_forever(self) -> None:
         own_schedstat = os.open(SCHEDSTAT, os.O_RDONLY)
-        before, logged_ns = self._counters(own_schedstat), 0
+        before, logged_ns = self._read_counters(own_schedstat), 0
         while True:
             _sleep(SAMPLE_NS / 1e9)
             # If a call has held the GIL, this thread gets it as that call returns, still at the same line.
-            now, due_ns = self._counters(own_schedstat), self._due_ns
+            now, due_ns = self._read_counters(own_schedstat), self._due_ns
             location, greenlet = self._locate() if now.at_ns > due_ns else (None, 0)
-            self._samples.append(_between(before, now, location, greenlet))
+            self._samples.append(_build_sample(before, now, location, greenlet))
             before = now
             if location and now.at_ns - due_ns > LOGGED_AFTER_NS and logged_ns != due_ns:
                 logged_ns = due_ns
@@ -111,7 +120,7 @@ class LoopWatch:
                 text = f"the load has stood still for {(now.at_ns - due_ns) / 1e9:.0f} s, in {where}\n"
                 os.write(2, text.encode(errors="replace"))  # Python's own streams have gevent's locks.
 
-    def _counters(self, own_schedstat: int) -> _Counters:
+    def _read_counters(self, own_schedstat: int) -> _Counters:
         return _Counters(
             at_ns=time.monotonic_ns(),
             cpu_ns=time.clock_gettime_ns(self._cpu_clock),
@@ -121,12 +130,12 @@ class LoopWatch:
             page_faults=resource.getrusage(resource.RUSAGE_SELF).ru_majflt,
         )
 
-    def _locate(self) -> tuple[Place | None, int]:
+    def _locate(self) -> tuple[CodeLocation | None, int]:
         """Returns the main thread's line in the user's code and its greenlet's id; (None, 0) if it is
         elsewhere.
         """
         innermost = frame = sys._current_frames().get(self._main)
-        while frame is not None and not self._source.has(frame.f_code.co_filename):
+        while frame is not None and not self._source.contains(frame.f_code.co_filename):
             if frame.f_code.co_filename.startswith(_LAB):
                 return None, 0  # In Locust's own HTTP clients, which never block, or between two tasks.
             frame = frame.f_back
@@ -136,13 +145,13 @@ class LoopWatch:
         library = "" if frame is innermost else str(innermost.f_globals.get("__name__")).partition(".")[0]
         if library in ("", "sqlalchemy", "django") and _calls_psycopg2(innermost):
             library = "psycopg2"
-        location = Place(SECRETS.mask(file), frame.f_lineno or frame.f_code.co_firstlineno, library)
+        location = CodeLocation(SECRETS.mask(file), frame.f_lineno or frame.f_code.co_firstlineno, library)
         while frame.f_back is not None:
             frame = frame.f_back
         return location, id(frame)
 
 
-def _between(before: _Counters, now: _Counters, place: Place | None, greenlet: int) -> Sample:
+def _build_sample(before: _Counters, now: _Counters, location: CodeLocation | None, greenlet: int) -> Sample:
     length_ns = now.at_ns - before.at_ns
     sampler_queued_ns = now.sampler_queued_ns - before.sampler_queued_ns
     sleeps = now.sampler_sleeps - before.sampler_sleeps
@@ -159,7 +168,7 @@ def _between(before: _Counters, now: _Counters, place: Place | None, greenlet: i
         cpu_ns=now.cpu_ns - before.cpu_ns,
         queued_ns=now.queued_ns - before.queued_ns + queued_with_gil_ns,
         was_stopped=is_unexplained or is_paging,
-        place=place,
+        location=location,
         greenlet=greenlet,
     )
 

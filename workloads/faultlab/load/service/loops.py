@@ -3,14 +3,14 @@
 import ast
 from functools import cache
 
-from faultlab.load.service.assertions import nodes_of
+from faultlab.load.service.assertions import parse_nodes
 
 
 @cache
-def repeats_until_done(file: str, line: int) -> tuple[bool, ...]:
+def classify_enclosing_loops(file: str, line: int) -> tuple[bool, ...]:
     """Returns, for each loop around this line, whether it can end because an attempt has succeeded."""
     are_retries: list[bool] = []
-    for node in nodes_of(file):
+    for node in parse_nodes(file):
         if not isinstance(node, ast.While | ast.For | ast.ListComp | ast.SetComp | ast.DictComp):
             continue
         if node.lineno <= line <= (node.end_lineno or node.lineno):

@@ -20,19 +20,19 @@ from faultlab.contract.locustfile.masking import (
     ENDPOINTS,
     SYSTEM_SECRETS,
     describe_placeholders,
+    find_secret_options,
     mask_file,
-    secret_options,
     variable_for,
 )
 from faultlab.contract.locustfile.settings import BadSettings, read_settings
 from faultlab.contract.locustfile.variables import secret_variables
 from faultlab.load.service.numbering import SharedNumbering
-from faultlab.masking import PLACEHOLDER, Finder, Masker, split_secret
+from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, split_secret
 
 if TYPE_CHECKING:  # Importing Locust patches the process, which must wait until the load starts.
     from flask import Flask, Response
 
-_LONGEST_REMEMBERED: Final = 1024
+_MAX_CACHED_LENGTH: Final = 1024
 _PAGE_DATA: Final = "window.templateArgs = "
 _TEXT_COLUMNS: Final = frozenset({"Type", "Method", "Name", "Error", "Message", "Traceback"})
 
@@ -48,19 +48,19 @@ class LoadSecrets:
         self._public = ""
         self._endpoints: list[str] = []
         self._numbering = SharedNumbering()
-        self._use(Finder())
+        self._rebuild_masker(SecretFinder())
 
     def mask(self, text: str) -> str:
         """Returns the text without secrets. Quick for one that repeats, such as a request's name."""
-        return self._remembered(text) if len(text) <= _LONGEST_REMEMBERED else self.masker.mask(text)
+        return self._cached_mask(text) if len(text) <= _MAX_CACHED_LENGTH else self.masker.mask(text)
 
     def _mask_name(self, name: str) -> str:
         return self.masker.mask(name, placeholders=self._numbering.placeholder)
 
     def mask_name(self, name: str) -> str:
         """Like `mask`, but names that differ stay distinct, since the judge counts requests by name."""
-        if len(name) <= _LONGEST_REMEMBERED:
-            return self._remembered_name(name)
+        if len(name) <= _MAX_CACHED_LENGTH:
+            return self._cached_mask_name(name)
         return self._mask_name(name)
 
     def learn_configuration(self, locustfile: Locustfile, host: str, root: Path, config: Path) -> None:
@@ -72,19 +72,19 @@ class LoadSecrets:
         sources = [
             content.decode(errors="replace") for path, content in files.items() if path.endswith(".py")
         ]
-        self._names |= secret_options(sources) or set()
-        from_secrets = Finder(self._names)
+        self._names |= find_secret_options(sources) or set()
+        from_secrets = SecretFinder(self._names)
         for name in secret_variables():
             whole = os.environ.get(name, "")
             for value in split_secret(whole):
                 # The manifest shows the code, so its words are public, as is the user `orders` in `/orders`.
                 if not (value.isalpha() and any(value in source for source in sources)):
                     from_secrets.hide(value)
-        finder = Finder(self._names)
+        finder = SecretFinder(self._names)
         variables = dict(locustfile.env)
-        for value in _listed_in(variables.pop(SYSTEM_SECRETS, "")):
+        for value in _parse_json_list(variables.pop(SYSTEM_SECRETS, "")):
             finder.note(value)
-        self._endpoints = _listed_in(variables.pop(ENDPOINTS, ""))
+        self._endpoints = _parse_json_list(variables.pop(ENDPOINTS, ""))
         for endpoint in self._endpoints:
             finder.mask(endpoint)
         for name, value in (*variables.items(), *settings.items()):
@@ -96,7 +96,7 @@ class LoadSecrets:
         as_the_operator = Masker(finder.values if self._endpoints else (), self._names, host)
         self._public = " ".join([host, *map(as_the_operator.mask, self._endpoints)])
         self._values += from_secrets.values
-        self._use(finder)
+        self._rebuild_masker(finder)
 
     def learn_options(self, actions: Iterable[Any], options: Mapping[str, Any]) -> None:
         """Learns from Locust's parser, and from variables that the file has set, as `load_dotenv` does."""
@@ -106,23 +106,23 @@ class LoadSecrets:
                 declared += filter(None, (*action.option_strings, action.dest, action.env_var))
         self.declared = tuple(declared)
         self._names.update(declared)
-        finder = Finder(self._names)
+        finder = SecretFinder(self._names)
         for name, value in (*options.items(), *os.environ.items()):
             for element in value if isinstance(value, list) else [value]:
                 if isinstance(element, str | int):
                     finder.mask_value(name, str(element))
-        self._use(finder)
+        self._rebuild_masker(finder)
         for endpoint in self._endpoints:  # These get the first numbers, as in the stored manifest.
             self.mask_name(endpoint)
 
-    def _use(self, finder: Finder) -> None:
+    def _rebuild_masker(self, finder: SecretFinder) -> None:
         self._values += finder.values
         self.masker = Masker(self._values, self._names, self._public)
-        self._remembered = lru_cache(maxsize=4096)(self.masker.mask)
-        self._remembered_name = lru_cache(maxsize=4096)(self._mask_name)
+        self._cached_mask = lru_cache(maxsize=4096)(self.masker.mask)
+        self._cached_mask_name = lru_cache(maxsize=4096)(self._mask_name)
 
 
-def _listed_in(variable: str) -> list[str]:
+def _parse_json_list(variable: str) -> list[str]:
     with suppress(ValueError, TypeError):
         return [str(element) for element in json.loads(variable)]
     return []
@@ -131,7 +131,7 @@ def _listed_in(variable: str) -> list[str]:
 SECRETS: Final = LoadSecrets()
 
 
-def placeholder_problem(locustfile: Locustfile) -> str:
+def find_placeholder_problem(locustfile: Locustfile) -> str:
     """Returns why the load cannot run with these variables and settings; empty if no masked value is left."""
     from_secrets = secret_variables()
     values = {f"env.{name}": value for name, value in locustfile.env.items() if name != ENDPOINTS}

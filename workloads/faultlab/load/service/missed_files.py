@@ -11,10 +11,10 @@ from itertools import chain
 from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple
 
-from faultlab.contract.locustfile.files import LONGEST_PATH
+from faultlab.contract.locustfile.files import MAX_PATH_BYTES
 from faultlab.contract.locustfile.left_behind import Access, LeftBehind, Miss, Reason
 
-MOST_INCLUDES: Final = 5
+MAX_INCLUDES: Final = 5
 _PRIVATE: Final = frozenset({Reason.CREDENTIAL, Reason.HIDDEN})
 """The reasons of files that libraries look for on their own, and that wildcards match by accident."""
 _PROJECT_FILES: Final = frozenset(
@@ -23,7 +23,7 @@ _PROJECT_FILES: Final = frozenset(
 """Configuration files that libraries look for on their own."""
 
 
-class Request(NamedTuple):
+class FileRequest(NamedTuple):
     """What the code asked the file system for."""
 
     access: Access
@@ -40,20 +40,22 @@ class MissedFiles:
     Create it when the load's files are laid out below `root`, and before the user's code runs.
     """
 
-    def __init__(self, left: LeftBehind, root: Path) -> None:
+    def __init__(self, left_behind: LeftBehind, root: Path) -> None:
         self._pod_root = str(root)
-        self._root, self._command_folder = _name(left.root), _name(left.command_folder)
-        self._files = {_name(path): reason for path, reason in left.files.items()}
-        self._unlisted = {_name(path): reason for path, reason in left.folders.items()}
+        self._root, self._command_folder = _to_name(left_behind.root), _to_name(left_behind.command_folder)
+        self._files = {_to_name(path): reason for path, reason in left_behind.files.items()}
+        self._unlisted = {_to_name(path): reason for path, reason in left_behind.folders.items()}
         self._folders = set(chain.from_iterable(map(_parents, self._files)))
         self._sent = {self._name_of(str(path)) for path in root.rglob("*") if path.is_file()}
         self._sent_folders = set(chain.from_iterable(map(_parents, self._sent)))
         # `..` stops at the pod's `/`, where it may climb on to one of these on the user's machine.
-        self._above_pod = [folder for folder in _parents(self._name_of("/")) if folder.startswith(_name("."))]
-        absolute = {os.path.expanduser(path): _name(name) for path, name in left.absolute.items()}
-        self._absolute = {path: name for path, name in absolute.items() if not _finds_something(path)}
+        self._above_pod = [
+            folder for folder in _parents(self._name_of("/")) if folder.startswith(_to_name("."))
+        ]
+        absolute = {os.path.expanduser(path): _to_name(name) for path, name in left_behind.absolute.items()}
+        self._absolute = {path: name for path, name in absolute.items() if not _exists_or_matches(path)}
 
-    def missed_by(self, request: Request) -> tuple[str, list[str]]:
+    def missed_by(self, request: FileRequest) -> tuple[str, list[str]]:
         """Returns the name that was asked for, and the names of the files that the request missed.
 
         It must not look at the disk, which would be a further request.
@@ -70,38 +72,47 @@ class MissedFiles:
         if not path.startswith(self._pod_root):
             candidates += [folder + path for folder in self._above_pod]
         for name in candidates:
-            missed = self._missed(request.access, name)
+            missed = self._find_missed(request.access, name)
             if request.by_library:
                 missed = [missed_name for missed_name in missed if self._is_data(missed_name)]
             if missed:
                 return name, missed
         return candidates[0], []
 
-    def still_missed(self, access: Access, asked: str, names: Sequence[str]) -> list[str]:
+    def still_missed(self, access: Access, requested: str, names: Sequence[str]) -> list[str]:
         """Returns the names without those that the load has since made itself."""
-        if asked in self._absolute:
-            return [] if _finds_something(asked) else list(names)
+        if requested in self._absolute:
+            return [] if _exists_or_matches(requested) else list(names)
         if access in ("glob", "list"):
-            written = {folder: self._endings_written(folder) for folder in set(map(os.path.dirname, names))}
+            written = {
+                folder: self._extensions_written(folder) for folder in set(map(os.path.dirname, names))
+            }
             return [
                 name
                 for name in names
-                if _ending(name) not in written[os.path.dirname(name)]
+                if _extension(name) not in written[os.path.dirname(name)]
                 and not os.path.exists(self._in_pod(name))
             ]
-        return [] if os.path.exists(self._in_pod(asked)) else list(names)
+        return [] if os.path.exists(self._in_pod(requested)) else list(names)
 
-    def miss(self, access: Access, asked: str, names: Sequence[str], file: str, line: int) -> Miss:
+    def build_miss(self, access: Access, requested: str, names: Sequence[str], file: str, line: int) -> Miss:
         """Returns the fact for the judge, with paths as the user would type them."""
-        if asked in self._absolute:
-            typed = self._typed(self._absolute[asked])
-            return Miss(access, asked[:LONGEST_PATH], file, line, typed, Reason.ABSOLUTE, 1, (typed,))
-        display_path = os.path.basename(asked) if access == "import" else self._typed(asked)
-        display_path = display_path[:LONGEST_PATH]
+        if requested in self._absolute:
+            typed = self._to_user_path(self._absolute[requested])
+            return Miss(access, requested[:MAX_PATH_BYTES], file, line, typed, Reason.ABSOLUTE, 1, (typed,))
+        display_path = os.path.basename(requested) if access == "import" else self._to_user_path(requested)
+        display_path = display_path[:MAX_PATH_BYTES]
         first = names[0]
-        include = tuple(map(self._typed, self._to_include(access, asked, names)))
+        include = tuple(map(self._to_user_path, self._suggest_includes(access, requested, names)))
         return Miss(
-            access, display_path, file, line, self._typed(first), self._reason(first), len(names), include
+            access,
+            display_path,
+            file,
+            line,
+            self._to_user_path(first),
+            self._reason(first),
+            len(names),
+            include,
         )
 
     def _absolute_for(self, path: str, access: Access) -> str | None:
@@ -114,13 +125,13 @@ class MissedFiles:
         folders = (folder for folder in _parents(path) if folder in self._absolute and access != "probe")
         return next(folders, None)
 
-    def _missed(self, access: Access, name: str) -> list[str]:
+    def _find_missed(self, access: Access, name: str) -> list[str]:
         if access == "import":
             modules = [module for module in (f"{name}/__init__.py", f"{name}.py") if module in self._files]
-            return modules[:1] or [file for file in self._below(name) if file.endswith(".py")]
+            return modules[:1] or [file for file in self._files_below(name) if file.endswith(".py")]
         if access == "list":
             # A subfolder that is missing altogether is missing from the listing too.
-            return self._wanted(name, self._absent_entries(name, lambda _: True))
+            return self._pick_needed(name, self._absent_entries(name, lambda _: True))
         if access == "glob":
             return self._missed_by_glob(name)
         if name in self._files:
@@ -128,18 +139,18 @@ class MissedFiles:
         if name in self._sent or name in self._sent_folders:
             return []
         if access == "probe" and name in self._folders:
-            return self._wanted(name, self._below(name))
+            return self._pick_needed(name, self._files_below(name))
         return self._unlisted_around(name)
 
     def _missed_by_glob(self, pattern: str) -> list[str]:
         parts = PurePosixPath(pattern).parts
         start = next(folder for folder in _parents(pattern) if not _has_wildcard(folder))
-        found = [name for name in self._below(start) if _matches(PurePosixPath(name).parts, parts)]
+        found = [name for name in self._files_below(start) if _matches(PurePosixPath(name).parts, parts)]
         if parts[-1] == "*" and os.path.dirname(pattern) == start:
             found = self._absent_entries(start, lambda entry: not entry.startswith("."))
-        return self._wanted(start, found, is_choosy=parts[-1].strip("*.") != "")
+        return self._pick_needed(start, found, is_selective=parts[-1].strip("*.") != "")
 
-    def _wanted(self, folder: str, names: list[str], *, is_choosy: bool = False) -> list[str]:
+    def _pick_needed(self, folder: str, names: list[str], *, is_selective: bool = False) -> list[str]:
         """Picks from what a listing or a wildcard would have found the files that the code probably uses.
 
         `is_selective` says that the request itself has already picked them, as `*.csv` does.
@@ -147,28 +158,28 @@ class MissedFiles:
         ordinary = [name for name in names if self._files[name] not in _PRIVATE]
         if folder not in self._sent_folders:
             return ordinary or names or self._unlisted_around(folder)
-        if is_choosy:
+        if is_selective:
             return ordinary
         # Code that lists its own folder skips the README there, by a test that cannot be seen from here.
-        used = {_ending(name) for name in self._sent if os.path.dirname(name) == folder} - {".py"}
+        used = {_extension(name) for name in self._sent if os.path.dirname(name) == folder} - {".py"}
         return [
             name
             for name in ordinary
             if self._files[name] is not Reason.UNNAMED
-            or _ending(name) in used
-            or (not used and _ending(name) != ".py")
+            or _extension(name) in used
+            or (not used and _extension(name) != ".py")
         ]
 
     def _absent_entries(self, folder: str, is_listed: Callable[[str], bool]) -> list[str]:
         """Returns the files in this folder, and all those in its subfolders that the pod does not have."""
         absent: list[str] = []
-        for name in self._below(folder):
+        for name in self._files_below(folder):
             entry = PurePosixPath(name).relative_to(folder).parts[0]
             if is_listed(entry) and os.path.join(folder, entry) not in self._sent_folders:
                 absent.append(name)
         return absent
 
-    def _below(self, folder: str) -> list[str]:
+    def _files_below(self, folder: str) -> list[str]:
         if folder not in self._folders:
             return []
         prefix = os.path.join(folder, "")
@@ -194,7 +205,7 @@ class MissedFiles:
     def _is_data(self, name: str) -> bool:
         return self._reason(name) not in _PRIVATE and os.path.basename(name) not in _PROJECT_FILES
 
-    def _endings_written(self, folder: str) -> set[str]:
+    def _extensions_written(self, folder: str) -> set[str]:
         """Returns the extensions of the files in a folder that the load has created itself.
 
         If the load has written logs there, the logs that were left behind are only older output.
@@ -202,19 +213,19 @@ class MissedFiles:
         if folder in self._sent_folders:
             return set()
         try:
-            return set(map(_ending, os.listdir(self._in_pod(folder))))
+            return set(map(_extension, os.listdir(self._in_pod(folder))))
         except OSError:
             return set()
 
-    def _to_include(self, access: Access, asked: str, names: Sequence[str]) -> Iterable[str]:
+    def _suggest_includes(self, access: Access, requested: str, names: Sequence[str]) -> Iterable[str]:
         """Returns the paths or patterns that the user should pass to `--include`."""
-        if len(names) <= MOST_INCLUDES or self._reason(names[0]) in _PRIVATE:
-            return names[:MOST_INCLUDES]  # A pattern does not send a credential.
-        if access == "glob" and _ending(asked):
-            return [asked]
+        if len(names) <= MAX_INCLUDES or self._reason(names[0]) in _PRIVATE:
+            return names[:MAX_INCLUDES]  # A pattern does not send a credential.
+        if access == "glob" and _extension(requested):
+            return [requested]
         folder = os.path.commonpath(names)
-        endings = sorted(set(map(_ending, names)))
-        if folder not in self._sent_folders or len(endings) > MOST_INCLUDES or "" in endings:
+        endings = sorted(set(map(_extension, names)))
+        if folder not in self._sent_folders or len(endings) > MAX_INCLUDES or "" in endings:
             return [folder]
         is_flat = all(os.path.dirname(name) == folder for name in names)
         return [os.path.join(folder, f"*{ending}" if is_flat else f"**/*{ending}") for ending in endings]
@@ -228,12 +239,12 @@ class MissedFiles:
     def _in_pod(self, name: str) -> str:
         return os.path.normpath(os.path.join(self._pod_root, os.path.relpath(name, self._root)))
 
-    def _typed(self, name: str) -> str:
+    def _to_user_path(self, name: str) -> str:
         """Returns the path as the user would type it, relative to the folder in which the command ran."""
         return os.path.relpath(name, self._command_folder)
 
 
-def _name(path: str) -> str:
+def _to_name(path: str) -> str:
     """Converts a path of `LeftBehind` to a name.
 
     The padding keeps `..` from wrapping a path back into the tree.
@@ -241,7 +252,7 @@ def _name(path: str) -> str:
     return os.path.normpath("/_" * 8 + f"/{path}")
 
 
-def _finds_something(path: str) -> bool:
+def _exists_or_matches(path: str) -> bool:
     return os.path.exists(path) or any(glob.iglob(path, recursive=True))
 
 
@@ -249,7 +260,7 @@ def _parents(name: str) -> list[str]:
     return [str(folder) for folder in PurePosixPath(name).parents]
 
 
-def _ending(name: str) -> str:
+def _extension(name: str) -> str:
     return os.path.splitext(name)[1]
 
 

@@ -8,9 +8,9 @@ import tempfile
 from typing import BinaryIO, Final
 
 from faultlab.linux_calls import memfd_create
-from faultlab.masking import PLACEHOLDER, Numbering
+from faultlab.masking import PLACEHOLDER, PlaceholderNumbering
 
-MOST_NUMBERED: Final = 10_000
+MAX_NUMBERED: Final = 10_000
 """Further secrets share one placeholder. The judge tells far fewer endpoints apart."""
 _DIGEST_BYTES: Final = 8
 _RECORD_BYTES: Final = 2 * _DIGEST_BYTES
@@ -33,7 +33,7 @@ class SharedNumbering:
         self._file = _open_anonymous_file()
         fcntl.fcntl(self._file, fcntl.F_SETFL, os.O_APPEND)
         self._read_bytes = 0
-        self._numbering = Numbering()
+        self._numbering = PlaceholderNumbering()
         self._placeholders: dict[bytes, str] = {}
 
     def __del__(self) -> None:
@@ -42,7 +42,7 @@ class SharedNumbering:
     def placeholder(self, before: str, secret: str) -> str:
         """Returns the placeholder for a secret that follows this text."""
         record = _digest(before) + _digest(secret)
-        if record not in self._placeholders and len(self._placeholders) < MOST_NUMBERED:
+        if record not in self._placeholders and len(self._placeholders) < MAX_NUMBERED:
             self._file.write(record)
             self._catch_up()
         return self._placeholders.get(record, f"{PLACEHOLDER}~others")
@@ -53,7 +53,7 @@ class SharedNumbering:
         for start in range(0, len(records) - _RECORD_BYTES + 1, _RECORD_BYTES):
             record = records[start : start + _RECORD_BYTES]
             self._read_bytes += _RECORD_BYTES
-            if len(self._placeholders) < MOST_NUMBERED:
+            if len(self._placeholders) < MAX_NUMBERED:
                 before, secret = record[:_DIGEST_BYTES].hex(), record[_DIGEST_BYTES:].hex()
                 self._placeholders[record] = self._numbering.placeholder(before, secret)
 

@@ -14,9 +14,9 @@ from weakref import WeakKeyDictionary
 
 import gevent
 
-JOINED_NS: Final = 1_000_000_000
+MERGE_GAP_NS: Final = 1_000_000_000
 """Spans that are closer than this become one."""
-MOST_SPANS: Final = 1000
+MAX_SPANS: Final = 1000
 """The limit on spans. Once it is reached, the last span grows."""
 LOOKUP_EVERY_NS: Final = 1_000_000_000
 REPORT_LAG_NS: Final = 5_000_000
@@ -61,7 +61,7 @@ class OldConnections:
         socket.socket.connect = watched  # type: ignore[method-assign]
         self._look_up_soon()
 
-    def requested(self, greenlet: Any, begin_ns: int, end_ns: int, *, succeeded: bool) -> None:
+    def record_request(self, greenlet: Any, begin_ns: int, end_ns: int, *, succeeded: bool) -> None:
         """Accounts for a recorded request that this greenlet has ended."""
         if self._unreported and (failed := self._failed.pop(greenlet, None)):
             del self._unreported[id(failed)]
@@ -81,7 +81,7 @@ class OldConnections:
 
     def _add(self, first_ns: int, last_ns: int) -> None:
         latest = self._spans[-1] if self._spans else None
-        if latest is not None and (first_ns - latest[1] < JOINED_NS or len(self._spans) >= MOST_SPANS):
+        if latest is not None and (first_ns - latest[1] < MERGE_GAP_NS or len(self._spans) >= MAX_SPANS):
             latest[:] = min(latest[0], first_ns), max(latest[1], last_ns)
         else:
             self._spans.append([first_ns, last_ns])
@@ -96,7 +96,7 @@ class OldConnections:
         now_ns, greenlet = time.monotonic_ns(), gevent.getcurrent()
         if greenlet in self._failed:
             self._failed[greenlet][1] = now_ns
-        elif len(self._unreported) < MOST_SPANS:
+        elif len(self._unreported) < MAX_SPANS:
             span = self._failed[greenlet] = [now_ns, now_ns]
             self._unreported[id(span)] = span
         else:

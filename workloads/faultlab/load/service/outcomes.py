@@ -5,22 +5,22 @@ from typing import Final
 
 from faultlab.contract.users import UNCLASSIFIED
 from faultlab.history.events import EventType
-from faultlab.load.service.error_kinds import causes, class_names, classify, grpc_code, status_in
+from faultlab.load.service.error_kinds import class_names, classify, find_grpc_code, find_status, iter_causes
 from faultlab.load.service.masking import SECRETS
 
-LONGEST: Final = 200
+MAX_DETAIL_LENGTH: Final = 200
 """The most characters of an error's details."""
 
 
-def failure(exception: object, status: int | None) -> tuple[EventType, str]:
+def classify_failure(exception: object, status: int | None) -> tuple[EventType, str]:
     """Returns the type of the completion and its error. `status` is the response's, if any."""
     kind = classify(exception, has_status=status is not None)
-    if kind == "status" and (status := status or status_in(exception)):
+    if kind == "status" and (status := status or find_status(exception)):
         return "fail", f"status: {status}"
     if kind in ("notSent", "timeout", "broken"):
         # Libraries read a body while they handle a miss of their own cache, which is then chained as a cause.
         informative = [
-            error for error in causes(exception) if not isinstance(error, AttributeError | KeyError)
+            error for error in iter_causes(exception) if not isinstance(error, AttributeError | KeyError)
         ]
         cause = _describe(informative[-1] if informative else exception)
         if kind == "timeout":
@@ -29,19 +29,19 @@ def failure(exception: object, status: int | None) -> tuple[EventType, str]:
     if kind == "unclassified":
         return "fail", f"{UNCLASSIFIED}{_describe(exception)}"
     has_own_message = class_names(exception) & {"ResponseError", "CatchResponseError"}
-    return "fail", f"rejected: {_short(exception) if has_own_message else _describe(exception)}"
+    return "fail", f"rejected: {_sanitize(exception) if has_own_message else _describe(exception)}"
 
 
-def rejection(exception: BaseException, explained: str) -> str:
+def describe_rejection(exception: BaseException, explained: str) -> str:
     """Returns the error of a request that fails because its task raised.
 
     `explained` says what was raised, and where.
     """
     kind = classify(exception)
     is_of_a_client = kind == "status" or any(
-        type(cause).__module__ != "builtins" or grpc_code(cause) for cause in causes(exception)
+        type(cause).__module__ != "builtins" or find_grpc_code(cause) for cause in iter_causes(exception)
     )
-    return f"{UNCLASSIFIED if is_of_a_client and kind != 'rejected' else 'rejected: '}{_short(explained)}"
+    return f"{UNCLASSIFIED if is_of_a_client and kind != 'rejected' else 'rejected: '}{_sanitize(explained)}"
 
 
 def is_unanswered(exception: BaseException) -> bool:
@@ -51,14 +51,14 @@ def is_unanswered(exception: BaseException) -> bool:
 
 def _describe(error: object) -> str:
     if not isinstance(error, BaseException):
-        return _short(error.name if isinstance(error, Enum) else error)
+        return _sanitize(error.name if isinstance(error, Enum) else error)
     if isinstance(error, OSError) and isinstance(error.strerror, str):
-        return _short(error.strerror)
+        return _sanitize(error.strerror)
     # gRPC's own text has several lines, and the code is not on the first.
-    if (code := grpc_code(error)) and callable(details := getattr(error, "details", None)):
-        return _short(f"{code}: {details()}")
-    return ": ".join(filter(None, (type(error).__name__, _short(error))))
+    if (code := find_grpc_code(error)) and callable(details := getattr(error, "details", None)):
+        return _sanitize(f"{code}: {details()}")
+    return ": ".join(filter(None, (type(error).__name__, _sanitize(error))))
 
 
-def _short(text: object) -> str:
-    return " ".join(SECRETS.mask(str(text)).split())[:LONGEST]
+def _sanitize(text: object) -> str:
+    return " ".join(SECRETS.mask(str(text)).split())[:MAX_DETAIL_LENGTH]

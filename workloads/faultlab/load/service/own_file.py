@@ -14,14 +14,14 @@ from faultlab.contract.load import Locustfile
 from faultlab.contract.locustfile.files import BadFiles, Files, check_path
 from faultlab.contract.locustfile.left_behind import read_left_behind
 from faultlab.load.service import own_settings
-from faultlab.load.service.errors import Source, Unusable, explain
+from faultlab.load.service.errors import LocustfileError, UserCode, explain
 from faultlab.load.service.file_watch import FileWatch
 
 
-def working_copy(locustfile: Locustfile, data_dir: Path) -> Source:
+def working_copy(locustfile: Locustfile, data_dir: Path) -> UserCode:
     """Returns the location of the copy that runs, which is in a folder that it can write to."""
     root = data_dir / "locustfile"
-    return Source(root / (locustfile.place or Path(locustfile.path).name), root)
+    return UserCode(root / (locustfile.place or Path(locustfile.path).name), root)
 
 
 def config_file(data_dir: Path) -> Path:
@@ -42,20 +42,20 @@ def prepare(locustfile: Locustfile, data_dir: Path) -> None:
         working_directory.mkdir(parents=True, exist_ok=True)
         _lay_out(locustfile, copy)
     except (BadFiles, OSError) as error:
-        raise Unusable(f"the files of the locustfile: {error}") from error
+        raise LocustfileError(f"the files of the locustfile: {error}") from error
     if not copy.file.is_file():
-        raise Unusable(f"there is no locustfile {locustfile.place or locustfile.path}")
+        raise LocustfileError(f"there is no locustfile {locustfile.place or locustfile.path}")
     own_settings.write_config(locustfile, [copy.file.parent, working_directory], config_file(data_dir))
     if locustfile.requirements:
-        from faultlab.load.service.packages import provide  # Slow to import, and seldom needed.
+        from faultlab.load.service.packages import make_importable  # Slow to import, and seldom needed.
 
         # The other variables are set later, just before the file is imported.
         os.environ.update({name: value for name, value in locustfile.env.items() if name.startswith("PIP_")})
-        provide(locustfile.requirements, locustfile.index_url, data_dir / "packages")
+        make_importable(locustfile.requirements, locustfile.index_url, data_dir / "packages")
     os.chdir(working_directory)
 
 
-def _lay_out(locustfile: Locustfile, copy: Source) -> None:
+def _lay_out(locustfile: Locustfile, copy: UserCode) -> None:
     if locustfile.files is not None:
         for path, content in msgspec.json.decode(Path(locustfile.files).read_bytes(), type=Files).unpacked():
             (copy.root / path).parent.mkdir(parents=True, exist_ok=True)
@@ -68,17 +68,17 @@ def _lay_out(locustfile: Locustfile, copy: Source) -> None:
                 shutil.copyfile(file, copy.file if file == given else copy.file.parent / file.name)
 
 
-def watch_files(left_behind: str, source: Source) -> FileWatch:
+def watch_files(left_behind: str, source: UserCode) -> FileWatch:
     """Notes from now on which of the files that were not sent the code asks for. Raises Unusable."""
     try:
         watch = FileWatch(read_left_behind(left_behind), source)
     except BadFiles as error:
-        raise Unusable(f"the files of the locustfile: {error}") from error
+        raise LocustfileError(f"the files of the locustfile: {error}") from error
     watch.install()
     return watch
 
 
-def names_in(source: Source, python_path: str) -> dict[str, Any]:
+def import_globals(source: UserCode, python_path: str) -> dict[str, Any]:
     """Imports the file and returns its globals. Raises Unusable, which names the line.
 
     As in Locust, it finds modules beside it and in the working directory, and then in `python_path`.
@@ -95,5 +95,5 @@ def names_in(source: Source, python_path: str) -> dict[str, Any]:
     try:
         loader.exec_module(module)
     except (Exception, SystemExit) as error:
-        raise Unusable(explain(error, source)) from error
+        raise LocustfileError(explain(error, source)) from error
     return vars(module)

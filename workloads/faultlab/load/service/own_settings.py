@@ -15,18 +15,18 @@ from faultlab.contract.locustfile.settings import (
     BadSettings,
     read_settings,
 )
-from faultlab.load.service.errors import Unusable
+from faultlab.load.service.errors import LocustfileError
 
-_set_aside: Final[list[str]] = []
+_ignored_names: Final[list[str]] = []
 """The names of the ignored settings.
 
 Like Locust's settings they are global to the process, and workers inherit them.
 """
 
 
-def set_aside() -> tuple[str, ...]:
+def get_ignored_names() -> tuple[str, ...]:
     """Returns the names of the user's settings and variables that have no effect."""
-    return tuple(dict.fromkeys(_set_aside))
+    return tuple(dict.fromkeys(_ignored_names))
 
 
 def write_config(locustfile: Locustfile, folders: list[Path], target: Path) -> None:
@@ -37,7 +37,7 @@ def write_config(locustfile: Locustfile, folders: list[Path], target: Path) -> N
         try:
             found = read_settings(file.name, file.read_bytes()) if file.is_file() else {}
         except BadSettings as error:
-            raise Unusable(str(error)) from error
+            raise LocustfileError(str(error)) from error
         if found:
             settings |= found
             file.unlink()  # Locust would read it too, and no argument can undo its `master = true`.
@@ -45,9 +45,9 @@ def write_config(locustfile: Locustfile, folders: list[Path], target: Path) -> N
     lines = ["[tool.locust]"]
     for name, value in settings.items():
         if name in LAB_SETTINGS:
-            _set_aside.append(name)
+            _ignored_names.append(name)
         else:
-            lines.append(f"{_toml(name)} = {_toml(_list_or_text(value))}")
+            lines.append(f"{_to_toml(name)} = {_to_toml(_parse_list_or_text(value))}")
     target.write_text("\n".join(lines), encoding="utf-8")
 
 
@@ -58,7 +58,7 @@ def set_variables(locustfile: Locustfile, host: str) -> None:
     """
     os.environ.update(locustfile.env)
     if os.environ.get(HOST_VARIABLE, host) != host:
-        _set_aside.append(HOST_VARIABLE)
+        _ignored_names.append(HOST_VARIABLE)
     os.environ[HOST_VARIABLE] = host
 
 
@@ -70,11 +70,11 @@ def remove_lab_variables(host: str) -> None:
     for name in LAB_VARIABLES:
         value = os.environ.pop(name, None)
         if value is not None and (name, value) != (HOST_VARIABLE, host):
-            _set_aside.append(name)
+            _ignored_names.append(name)
     os.environ[HOST_VARIABLE] = host
 
 
-def _list_or_text(value: str) -> str | list[str]:
+def _parse_list_or_text(value: str) -> str | list[str]:
     """Reads `[a, b]` and `["a", "b"]` as Locust does."""
     if not (value.startswith("[") and value.endswith("]")):
         return value
@@ -85,5 +85,5 @@ def _list_or_text(value: str) -> str | list[str]:
     return [element if isinstance(element, str) else json.dumps(element) for element in items]
 
 
-def _toml(value: str | list[str]) -> str:
+def _to_toml(value: str | list[str]) -> str:
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")

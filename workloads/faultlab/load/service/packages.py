@@ -17,60 +17,64 @@ from urllib.parse import urlsplit
 from packaging.requirements import InvalidRequirement, Requirement
 
 from faultlab.contract.locustfile.variables import INDEX_VARIABLE, INSTALLED_VARIABLE, NOT_INSTALLED_VARIABLE
-from faultlab.load.service.errors import Unusable
+from faultlab.load.service.errors import LocustfileError
 
 INSTALL_TIMEOUT_S: Final = 300
 PINNED: Final = ("locust", "gevent", "geventhttpclient", "greenlet", "msgspec")
 """The recording depends on these, so no requirement may bring another version."""
 
 
-def provide(requirements: Sequence[str], index_url: str | None, folder: Path) -> None:
+def make_importable(requirements: Sequence[str], index_url: str | None, folder: Path) -> None:
     """Makes a locustfile's requirements importable in this process. Raises Unusable."""
-    sys.path[:0] = folders_for(requirements, index_url, folder, "locustfile")
+    sys.path[:0] = install_missing(requirements, index_url, folder, "locustfile")
 
 
-def folders_for(requirements: Sequence[str], index_url: str | None, folder: Path, field: str) -> list[str]:
+def install_missing(
+    requirements: Sequence[str], index_url: str | None, folder: Path, field: str
+) -> list[str]:
     """Installs the requirements that are missing, and returns the folders that must precede `sys.path`.
 
     It contacts no index if all are installed. `field` names the load's field that has the requirements, for
     messages. Raises `LocustfileError`.
     """
-    if not _missing(requirements, sys.path, field):
+    if not _find_missing(requirements, sys.path, field):
         return []
     installed_dir = os.environ.get(INSTALLED_VARIABLE)
     preinstalled = [str(Path(installed_dir) / "site")] if installed_dir else []
-    missing = _missing(requirements, [*preinstalled, *sys.path], field)
+    missing = _find_missing(requirements, [*preinstalled, *sys.path], field)
     if not missing:
         return preinstalled
     if problem := _install(requirements, index_url, folder):
         names = " ".join(f"'{text}'" for text in missing)
         # A node that has tried reaches more than the pod does, so its reason says more.
         problem = os.environ.get(NOT_INSTALLED_VARIABLE) or problem
-        raise Unusable(
+        raise LocustfileError(
             f"{field}.requirements: pip could not install {names}: {problem}. Check the names and versions. "
             f"If the index is another, or none can be reached, write {field}.indexUrl or {field}.image"
         )
     return [str(folder / "site")]
 
 
-def _missing(requirements: Sequence[str], path: list[str], field: str) -> list[str]:
+def _find_missing(requirements: Sequence[str], path: list[str], field: str) -> list[str]:
     try:
         return [text for text in requirements if not _is_installed(Requirement(text), path)]
     except InvalidRequirement as error:
         reason = " ".join(str(error).splitlines()[:2])
-        raise Unusable(f"{field}.requirements: write each as NAME or NAME==VERSION: {reason}") from error
+        raise LocustfileError(
+            f"{field}.requirements: write each as NAME or NAME==VERSION: {reason}"
+        ) from error
 
 
-def _is_installed(wanted: Requirement, path: list[str], depth: int = 0) -> bool:
+def _is_installed(requirement: Requirement, path: list[str], depth: int = 0) -> bool:
     """Whether a fitting version is there, with the packages of the extras that are asked for."""
-    if depth == 0 and wanted.marker is not None and not wanted.marker.evaluate({"extra": ""}):
+    if depth == 0 and requirement.marker is not None and not requirement.marker.evaluate({"extra": ""}):
         return True
-    distribution = next(iter(importlib.metadata.distributions(name=wanted.name, path=path)), None)
-    if distribution is None or not wanted.specifier.contains(distribution.version, prereleases=True):
+    distribution = next(iter(importlib.metadata.distributions(name=requirement.name, path=path)), None)
+    if distribution is None or not requirement.specifier.contains(distribution.version, prereleases=True):
         return False
     if depth > 0:
         return True
-    for extra in wanted.extras:
+    for extra in requirement.extras:
         for needed in map(Requirement, distribution.requires or ()):
             is_of_extra = needed.marker is not None and needed.marker.evaluate({"extra": extra})
             if is_of_extra and not _is_installed(needed, path, depth + 1):
@@ -87,7 +91,7 @@ def index_options(index_url: str | None) -> list[str]:
     try:
         url = urlsplit(index_url or os.environ.get(INDEX_VARIABLE, ""))
     except ValueError as error:
-        raise Unusable(
+        raise LocustfileError(
             f"the package index in locustfile.indexUrl or {INDEX_VARIABLE} is not a URL"
         ) from error
     trusted = ["--trusted-host", url.netloc.rpartition("@")[2]] if url.scheme == "http" else []
@@ -134,8 +138,8 @@ def main() -> None:
     folder, requirements = Path(sys.argv[1]), sys.argv[2:]
     folder.mkdir(parents=True, exist_ok=True)
     try:
-        problem = _missing(requirements, sys.path, "load") and _install(requirements, None, folder)
-    except Unusable as error:
+        problem = _find_missing(requirements, sys.path, "load") and _install(requirements, None, folder)
+    except LocustfileError as error:
         problem = str(error)
     sys.exit(str(problem) if problem else 0)
 

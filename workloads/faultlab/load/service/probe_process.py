@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from typing import Any, Final
 
-from faultlab.contract.connections import PATIENCE_MS, Outcome
+from faultlab.contract.connections import CONNECT_TIMEOUT_MS, Outcome
 from faultlab.contract.probe_ports import PROBE_PORTS, PROBES_PER_S
 
 INTERVAL_S: Final = 1 / PROBES_PER_S
@@ -31,10 +31,10 @@ same pod again, even to one that is gone.
 """
 STEP_MS: Final = 250
 """The resolution of the time that an attempt has waited."""
-MOST_AT_ONCE: Final = 64
+MAX_CONCURRENT_ATTEMPTS: Final = 64
 
 _PORT_IS_BUSY: Final = (errno.EADDRINUSE, errno.EADDRNOTAVAIL)
-_OWN_TROUBLE: Final = (*_PORT_IS_BUSY, errno.ENOBUFS, errno.ENOMEM, errno.EAGAIN)
+_LOCAL_ERRORS: Final = (*_PORT_IS_BUSY, errno.ENOBUFS, errno.ENOMEM, errno.EAGAIN)
 _ACCEPTED: Final = (0, errno.ECONNRESET, errno.EPIPE)
 """A server may hang up before the probe looks. A reset in place of the handshake would be ECONNREFUSED."""
 _PORTS_TO_TRY: Final = 20
@@ -42,7 +42,7 @@ _PORTS_TO_TRY: Final = 20
 Address = tuple[socket.AddressFamily, Any]
 
 
-def addresses_of(host: str, port: int) -> list[Address]:
+def resolve_addresses(host: str, port: int) -> list[Address]:
     """Returns the host's addresses; none if the name has none, like that of a headless Service without ready
     pods.
     """
@@ -83,7 +83,7 @@ class Probe:
                 pending = [connection for connection in pending if connection not in errors]
                 if not errors and pending:
                     waited_ms += STEP_MS
-                if pending and (waited_ms >= PATIENCE_MS or self.stopping.is_set()):
+                if pending and (waited_ms >= CONNECT_TIMEOUT_MS or self.stopping.is_set()):
                     return began_ns, "unanswered", waited_ms
                 pending += self._connect(others, port, sockets)
                 others = ()
@@ -100,17 +100,17 @@ class Probe:
         for family, address in addresses:
             for _ in range(_PORTS_TO_TRY):
                 connection = sockets.enter_context(socket.socket(family))
-                error = _begin(connection, port, address)
+                error = _start_connect(connection, port, address)
                 if error not in _PORT_IS_BUSY:
                     break
                 port = self._next_port()
-            if error in _OWN_TROUBLE:
+            if error in _LOCAL_ERRORS:
                 raise OSError(error, os.strerror(error))
             if error in (0, errno.EINPROGRESS):
                 yield connection
 
 
-def _begin(connection: socket.socket, port: int, address: Any) -> int:
+def _start_connect(connection: socket.socket, port: int, address: Any) -> int:
     """Starts to connect from this port, and returns the error number."""
     connection.setblocking(False)
     # All addresses of one attempt share a port.
@@ -145,10 +145,10 @@ def main(host: str, port: int) -> None:
     # A headless Service whose pods are all silent takes a socket for each pod and attempt.
     _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
-    probe, threads = Probe(lambda: addresses_of(host, port)), list[threading.Thread]()
+    probe, threads = Probe(lambda: resolve_addresses(host, port)), list[threading.Thread]()
     while True:
         threads = [thread for thread in threads if thread.is_alive()]
-        if len(threads) < MOST_AT_ONCE:
+        if len(threads) < MAX_CONCURRENT_ATTEMPTS:
             threads.append(threading.Thread(target=_print_attempt, args=(probe,), daemon=True))
             threads[-1].start()
         if select.select([sys.stdin], [], [], INTERVAL_S)[0]:

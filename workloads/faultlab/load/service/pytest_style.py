@@ -15,10 +15,10 @@ from locust.user.users import ConnectionError as FastHttpError
 from locust.util.load_locustfile import load_locustfile_pytest
 from requests import RequestException
 
-from faultlab.load.service.errors import Source, Unusable, explain
+from faultlab.load.service.errors import LocustfileError, UserCode, explain
 
 
-def users_of(source: Source, request_failed: Callable[[], bool]) -> dict[str, Any]:
+def create_user_classes(source: UserCode, request_failed: Callable[[], bool]) -> dict[str, Any]:
     """Returns a user class for each test, by name; none if the file has no tests. Raises `LocustfileError`.
 
     `request_failed` says whether the latest request of the running test has failed.
@@ -29,17 +29,19 @@ def users_of(source: Source, request_failed: Callable[[], bool]) -> dict[str, An
     try:
         loaded_by_name = load_locustfile_pytest(str(source.file))
     except Exception as error:
-        raise Unusable(explain(error, source)) from error
+        raise LocustfileError(explain(error, source)) from error
     return {
-        name: _user_class(name, loaded.functions, source, request_failed)
+        name: _create_user_class(name, loaded.functions, source, request_failed)
         for name, loaded in loaded_by_name.items()
     }
 
 
-def _user_class(name: str, tests: list[Any], source: Source, request_failed: Callable[[], bool]) -> Any:
+def _create_user_class(
+    name: str, tests: list[Any], source: UserCode, request_failed: Callable[[], bool]
+) -> Any:
     for test in tests:
         if len(inspect.signature(test.obj).parameters) != 1:
-            raise Unusable(
+            raise LocustfileError(
                 f"{source.file.name}: Locust gives a test exactly one fixture: write `def {name}(session)`"
             )
 

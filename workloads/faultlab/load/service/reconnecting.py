@@ -11,29 +11,29 @@ from functools import wraps
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
-MOST_PER_SECOND: Final = 200
+MAX_RECONNECTS_PER_SECOND: Final = 200
 """The limit for the whole load.
 
 A closed connection keeps its port for a minute, and Linux has 28,000 of them.
 """
 
 
-class Lifetimes:
+class ConnectionLifetimes:
     """Decides which connections are old enough to be replaced."""
 
     def __init__(
-        self, longest_s: float, most_per_second: int, clock: Callable[[], float] = time.monotonic
+        self, max_lifetime_s: float, max_per_second: int, clock: Callable[[], float] = time.monotonic
     ) -> None:
-        self._longest_s, self._most_per_second, self._clock = longest_s, most_per_second, clock
+        self._max_lifetime_s, self._max_per_second, self._clock = max_lifetime_s, max_per_second, clock
         self._ends: WeakKeyDictionary[Any, float] = WeakKeyDictionary()
-        self._chance = random.Random()  # The shared generator is seeded, and draws the users' tasks.
+        self._random = random.Random()  # The shared generator is seeded, and draws the users' tasks.
         self._second, self._replaced = 0, 0
 
     def begin(self, connection: Any) -> None:
         """Gives a connection a random lifetime, so that users who began together do not all reconnect
         together.
         """
-        self._ends[connection] = self._clock() + self._longest_s * self._chance.uniform(0.5, 1)
+        self._ends[connection] = self._clock() + self._max_lifetime_s * self._random.uniform(0.5, 1)
 
     def must_close(self, connection: Any) -> bool:
         """Returns whether the connection is to be replaced now.
@@ -46,7 +46,7 @@ class Lifetimes:
         now = self._clock()
         if int(now) != self._second:
             self._second, self._replaced = int(now), 0
-        if now < self._ends[connection] or self._replaced >= self._most_per_second:
+        if now < self._ends[connection] or self._replaced >= self._max_per_second:
             return False
         self._replaced += 1
         return True
@@ -58,7 +58,7 @@ def install(every_ms: int, workers: int) -> None:
     from geventhttpclient.connectionpool import ConnectionPool
     from urllib3 import HTTPConnectionPool
 
-    lifetimes = Lifetimes(every_ms / 1000, MOST_PER_SECOND // workers)
+    lifetimes = ConnectionLifetimes(every_ms / 1000, MAX_RECONNECTS_PER_SECOND // workers)
     plain_get, fast_get = HTTPConnectionPool._get_conn, ConnectionPool.get_socket
 
     @wraps(plain_get)

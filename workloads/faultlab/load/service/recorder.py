@@ -17,16 +17,16 @@ import msgspec
 from faultlab.contract.load import START_UP_NS
 from faultlab.contract.timeouts import Timeouts
 from faultlab.history.events import Event, EventType
-from faultlab.load.recorder import Completion, Recorder
+from faultlab.load.recorder import Completion, HistoryRecorder
 from faultlab.load.service.long_requests import LongRequests
 from faultlab.load.service.masking import SECRETS
 
-HOLD_NS: Final = 500_000_000
+REORDER_WINDOW_NS: Final = 500_000_000
 """How long events wait for earlier ones."""
 ROUNDING_NS: Final = 100_000_000
 """A verdict rounds the end of the start-up up to a tenth of a second."""
-LONGEST_KEY: Final = 200
-LONGEST_MEMBER: Final = 63
+MAX_KEY_LENGTH: Final = 200
+MAX_MEMBER_LENGTH: Final = 63
 _TIME: Final = attrgetter("time")
 _encode_lines: Final = msgspec.json.Encoder().encode_lines
 
@@ -44,12 +44,12 @@ class Lane(msgspec.Struct, gc=False):
     """When its last request ended."""
 
 
-Ended = tuple[list[Lane], Any, Any, int, int, int | None, EventType, int | None, Any, str | None]
+EndedRequest = tuple[list[Lane], Any, Any, int, int, int | None, EventType, int | None, Any, str | None]
 """A request: its user's lanes, Locust's type and name, begin, end, intended begin, outcome, status, member,
 error."""
 
 
-class RequestRecorder(Recorder):
+class RequestRecorder(HistoryRecorder):
     """The history and statistics of one process's requests. Times are on `clock`."""
 
     def __init__(
@@ -68,14 +68,14 @@ class RequestRecorder(Recorder):
         self._late_path = paths[1] if paths else None
         self._service = service
         self._long_requests = long_requests or LongRequests(Timeouts())
-        self.ended: list[Ended] = []
+        self.ended: list[EndedRequest] = []
         """The queue to which requests are added as they end. Processing many at once costs much less."""
         self._counted_ns = 0
         self._first_begin_ns = sys.maxsize
-        self._held: list[Event] = []
+        self._buffered_events: list[Event] = []
         self._written_until = 0
 
-    def reject(self, request: Ended, error: str) -> bool:
+    def reject(self, request: EndedRequest, error: str) -> bool:
         """Turns the latest request into a failure. False if it has been counted, or others have ended since.
 
         Neither happens unless its user has paused in between.
@@ -86,18 +86,18 @@ class RequestRecorder(Recorder):
         self.ended[-1] = lanes, method, name, begin_ns, end_ns, intended_ns, "fail", status, member, error
         return True
 
-    def _take_in(self) -> None:
+    def _process_ended(self) -> None:
         """Counts the requests that have ended, and makes their events."""
         ended, self.ended = self.ended, []
         zero, buffered, is_recording, mask = (
             self._start_ns,
-            self._held,
+            self._buffered_events,
             self._file is not None,
             SECRETS.mask_name,
         )
         long_requests = self._long_requests
         for lanes, method, name, begin_ns, end_ns, intended_ns, outcome, status, member, error in ended:
-            member = mask(str(member))[:LONGEST_MEMBER] if member else None
+            member = mask(str(member))[:MAX_MEMBER_LENGTH] if member else None
             latency_ms = (end_ns - (intended_ns or begin_ns)) / 1e6
             # The statistics need their completions in order; a `with` block may have ended late.
             self._counted_ns = max(self._counted_ns, end_ns)
@@ -108,8 +108,10 @@ class RequestRecorder(Recorder):
             self.past_start_up += begin_ns - self._first_begin_ns >= START_UP_NS + ROUNDING_NS
             if not is_recording:
                 continue
-            lane = lanes[0] if lanes and lanes[0].free_ns < begin_ns else self._other_lane(lanes, begin_ns)
-            lane.free_ns, process, key = end_ns, lane.process, mask(f"{method} {name}")[:LONGEST_KEY]
+            lane = (
+                lanes[0] if lanes and lanes[0].free_ns < begin_ns else self._find_free_lane(lanes, begin_ns)
+            )
+            lane.free_ns, process, key = end_ns, lane.process, mask(f"{method} {name}")[:MAX_KEY_LENGTH]
             if outcome == "info":
                 lane.process = self.new_process()
             invoke = Event(process, "invoke", "request", key, None, begin_ns - zero)
@@ -135,7 +137,7 @@ class RequestRecorder(Recorder):
                 )
             )
 
-    def _other_lane(self, lanes: list[Lane], begin_ns: int) -> Lane:
+    def _find_free_lane(self, lanes: list[Lane], begin_ns: int) -> Lane:
         for lane in lanes:
             if lane.free_ns < begin_ns:
                 return lane
@@ -144,12 +146,12 @@ class RequestRecorder(Recorder):
         return lanes[-1]
 
     def _completed_since(self, from_ns: int) -> list[Completion]:
-        self._take_in()
+        self._process_ended()
         return super()._completed_since(from_ns)
 
     def flush(self) -> None:
         """Writes the events that have waited long enough."""
-        self._write(self._clock() - self._start_ns - HOLD_NS)
+        self._write(self._clock() - self._start_ns - REORDER_WINDOW_NS)
         super().flush()
 
     def close(self) -> None:
@@ -157,10 +159,10 @@ class RequestRecorder(Recorder):
         super().close()
 
     def _write(self, until: int) -> None:
-        self._take_in()
+        self._process_ended()
         if self._file is None or self._late_path is None:
             return
-        buffered = self._held
+        buffered = self._buffered_events
         buffered.sort(key=_TIME)
         late = bisect_left(buffered, self._written_until, key=_TIME)
         due = bisect_left(buffered, until, late, key=_TIME)

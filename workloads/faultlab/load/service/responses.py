@@ -12,7 +12,7 @@ from typing import Any, Final, Generic, NamedTuple, TypeVar
 
 from faultlab.contract.responses import MAX_SAMPLE_LENGTH, MAX_SAMPLES, ResponseSample
 from faultlab.load.service.masking import SECRETS
-from faultlab.load.service.recorder import LONGEST_KEY
+from faultlab.load.service.recorder import MAX_KEY_LENGTH
 
 MAX_ENDPOINTS_PER_ERROR: Final = 8
 MAX_ERRORS_PER_ENDPOINT: Final = 8
@@ -58,7 +58,7 @@ class _LatestByKind(Generic[_Value]):
         self.latest: dict[tuple[str, str], _Value] = {}
 
     def put(self, endpoint: str, status: int | None, error: str, value: _Value) -> None:
-        route, failure = _ID.sub("#", endpoint[:LONGEST_KEY]), f"{status} {_ID.sub('#', error)}"
+        route, failure = _ID.sub("#", endpoint[:MAX_KEY_LENGTH]), f"{status} {_ID.sub('#', error)}"
         if (route, failure) in self.latest or (
             len(self.latest) < MAX_SAMPLES
             and sum(known == route for known, _ in self.latest) < MAX_ERRORS_PER_ENDPOINT
@@ -103,10 +103,10 @@ def _build_sample(time_ns: int, endpoint: str, error: str, body: Body) -> Respon
         text = SECRETS.masker.mask(" ".join(html.unescape(_MARKUP.sub(" ", text)).split()))
     return ResponseSample(
         time_ns,
-        _replace_surrogates(SECRETS.mask_name(endpoint)[:LONGEST_KEY]),
+        _replace_surrogates(SECRETS.mask_name(endpoint)[:MAX_KEY_LENGTH]),
         _replace_surrogates(error),
         body.status,
-        _replace_surrogates(SECRETS.mask(content_type)[:LONGEST_KEY]),
+        _replace_surrogates(SECRETS.mask(content_type)[:MAX_KEY_LENGTH]),
         _replace_surrogates(text[:MAX_SAMPLE_LENGTH]),
         truncated or len(text) > MAX_SAMPLE_LENGTH,
     )

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 YOUNG_OBJECTS: Final = 20_000
 """New objects between garbage collections. At Python's 700 most are those of open requests, and survive."""
-MOST_URLS: Final = 1024
+MAX_CACHED_URLS: Final = 1024
 
 
 def apply() -> None:
@@ -19,19 +19,19 @@ def apply() -> None:
     _skip_absent_cookies()
     # Where there is a cookie, the jar takes each request's URL apart several times.
     for name in ("eff_request_host", "request_path"):
-        setattr(cookiejar, name, _by_url(getattr(cookiejar, name)))
+        setattr(cookiejar, name, _cache_by_url(getattr(cookiejar, name)))
 
 
-def _by_url(part_of: Callable[[Any], Any]) -> Callable[[Any], Any]:
+def _cache_by_url(function: Callable[[Any], Any]) -> Callable[[Any], Any]:
     """Remembers the results of a function that depends only on a request's URL."""
     known: dict[str, Any] = {}
 
     def cached(request: Any) -> Any:
         url = request.get_full_url()
         if url not in known:
-            if len(known) >= MOST_URLS:
+            if len(known) >= MAX_CACHED_URLS:
                 known.clear()
-            known[url] = part_of(request)
+            known[url] = function(request)
         return known[url]
 
     return cached

@@ -9,7 +9,7 @@ STOP_TIMEOUT_S: Final = 3
 """How long a user that is being stopped may take to end its task."""
 
 
-def host_of(config: LoadConfig) -> str:
+def build_host(config: LoadConfig) -> str:
     """Returns Locust's `host`: a URL for HTTP, and otherwise NAME:PORT."""
     service = config.members[0]
     address = f"{url_host(service.host)}:{service.client_port}"
@@ -18,7 +18,7 @@ def host_of(config: LoadConfig) -> str:
     return f"{'https' if config.ca_file else 'http'}://{address}"
 
 
-def problem_of(config: LoadConfig) -> str | None:
+def find_config_problem(config: LoadConfig) -> str | None:
     """Describes a setting that makes no sense for a service; None if there is none."""
     if config.speaks not in SERVICE_PROTOCOLS:
         return f"locustfile: it needs a system that speaks http or tcp, and this one speaks {config.speaks}"

@@ -10,7 +10,7 @@ from locust.contrib.fasthttp import FastHttpSession
 from urllib3 import PoolManager
 
 
-def trust(host: str, ca_file: str, server_name: str | None) -> None:
+def trust_ca(host: str, ca_file: str, server_name: str | None) -> None:
     """Patches Locust's clients to verify `host` with the CA. Call it before the locustfile is imported.
 
     What the locustfile sets itself (`verify`, `insecure`) takes precedence.

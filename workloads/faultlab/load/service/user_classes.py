@@ -8,11 +8,11 @@ from typing import Any, Final
 from locust.dispatch import _kl_generator
 from locust.env import Environment
 
-MOST_USERS: Final = 100_000
+MAX_USERS: Final = 100_000
 """A class that needs even more users is reported as needing this many."""
 
 
-class WantedClasses:
+class UserClassTracker:
     """Tracks the user classes that Locust is asked to run.
 
     In a worker it sees none, since the master assigns the users.
@@ -51,8 +51,8 @@ def _needed_users(classes: Sequence[Any]) -> dict[str, int]:
     order = chain(islice(_kl_generator(fixed.items()), sum(fixed.values())), _kl_generator(weights.items()))
     # Tags may have left a class without tasks.
     waiting = {cls.__name__ for cls in classes if cls.tasks and (cls.fixed_count or cls.weight > 0)}
-    needed = dict.fromkeys(sorted(waiting), MOST_USERS)
-    for users, name in enumerate(islice(order, MOST_USERS), 1):
+    needed = dict.fromkeys(sorted(waiting), MAX_USERS)
+    for users, name in enumerate(islice(order, MAX_USERS), 1):
         if name in waiting:
             waiting.remove(name)
             needed[name] = users

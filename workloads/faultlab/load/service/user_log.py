@@ -8,12 +8,19 @@ from msgspec.structs import replace
 
 from faultlab.contract.audits import Audit
 from faultlab.contract.locustfile.left_behind import Miss
-from faultlab.contract.users import ENDING_LIMIT_S, After, FailedAtEnd, Raised, UserClass, UsersReport
-from faultlab.load.service.errors import Source, locate, message_of
+from faultlab.contract.users import (
+    ENDING_LIMIT_S,
+    ExceptionTally,
+    FailedAtEnd,
+    PrecedingOutcome,
+    UserClass,
+    UsersReport,
+)
+from faultlab.load.service.errors import UserCode, format_error_message, locate
 from faultlab.load.service.masking import SECRETS
-from faultlab.load.service.recorder import LONGEST_KEY
+from faultlab.load.service.recorder import MAX_KEY_LENGTH
 
-MOST_KINDS: Final = 200
+MAX_KINDS: Final = 200
 """Further kinds of exceptions are not listed, but still count as failed requests.
 
 Exceptions at the end of the load do not count as requests, so they get as much room again.
@@ -23,7 +30,7 @@ Exceptions at the end of the load do not count as requests, so they get as much 
 class UserLog:
     """Counts one process's users, exceptions and audits. `clock` is the history's clock, in nanoseconds."""
 
-    def __init__(self, source: Source, clock: Callable[[], int]) -> None:
+    def __init__(self, source: UserCode, clock: Callable[[], int]) -> None:
         self.source = source
         """The locustfile whose lines the report names."""
         self.completed_tasks: set[str] = set()
@@ -40,21 +47,21 @@ class UserLog:
         self._failed_at_end: dict[str, FailedAtEnd] = {}
         self._clock = clock
         self._classes: dict[str, UserClass] = {}
-        self._exceptions: dict[tuple[str, str, int | None, str, After, bool], Raised] = {}
+        self._exceptions: dict[tuple[str, str, int | None, str, PrecedingOutcome, bool], ExceptionTally] = {}
 
-    def started(self, name: str) -> None:
+    def record_start(self, name: str) -> None:
         """Records that a user of this class has started."""
         users = self._classes.setdefault(name, UserClass(name))
         users.started += 1
         users.running += 1
 
-    def dismissed(self, name: str) -> None:
+    def record_dismissal(self, name: str) -> None:
         """Records that Locust has stopped a user, because the user count was lowered."""
         users = self._classes[name]
         users.running -= 1
         users.first_dismissed_ns = users.first_dismissed_ns or self._clock()
 
-    def ended(self, name: str, cause: Raised | None) -> None:
+    def record_end(self, name: str, cause: ExceptionTally | None) -> None:
         """Records that a user has died of this exception or, if `cause` is None, has stopped by itself."""
         users = self._classes[name]
         users.running -= 1
@@ -65,9 +72,14 @@ class UserLog:
             users.died += 1
             cause.deaths += 1
 
-    def raised(
-        self, error: BaseException, task: str = "", after: After = "nothing", *, at_end: bool = False
-    ) -> Raised:
+    def record_exception(
+        self,
+        error: BaseException,
+        task: str = "",
+        after: PrecedingOutcome = "nothing",
+        *,
+        at_end: bool = False,
+    ) -> ExceptionTally:
         """Counts an exception, and returns the entry of its kind."""
         now_ns, kind = self._clock(), type(error).__name__
         file, line = locate(error, self.source)
@@ -76,26 +88,28 @@ class UserLog:
             known.count += 1
             known.last_ns = now_ns
             return known
-        entry = Raised(kind, file, line, message_of(error), task, after, now_ns, now_ns, at_end=at_end)
-        if len(self._exceptions) < (2 * MOST_KINDS if at_end else MOST_KINDS):
+        entry = ExceptionTally(
+            kind, file, line, format_error_message(error), task, after, now_ns, now_ns, at_end=at_end
+        )
+        if len(self._exceptions) < (2 * MAX_KINDS if at_end else MAX_KINDS):
             self._exceptions[key] = entry
         return entry
 
-    def raised_at_end(self, error: BaseException) -> None:
+    def record_exception_at_end(self, error: BaseException) -> None:
         """Counts an exception of `on_stop` or of a listener once, although several places may report it."""
         if error is not self._last_at_end:
             self._last_at_end = error
-            self.raised(error, at_end=True)
+            self.record_exception(error, at_end=True)
 
-    def failed_at_end(self, endpoint: str, error: str) -> None:
+    def record_failure_at_end(self, endpoint: str, error: str) -> None:
         """Counts a failed request of `on_stop` or of a listener, when the load ends."""
-        endpoint = SECRETS.mask_name(endpoint)[:LONGEST_KEY]
+        endpoint = SECRETS.mask_name(endpoint)[:MAX_KEY_LENGTH]
         if endpoint in self._failed_at_end:
             self._failed_at_end[endpoint].count += 1
-        elif len(self._failed_at_end) < MOST_KINDS:
+        elif len(self._failed_at_end) < MAX_KINDS:
             self._failed_at_end[endpoint] = FailedAtEnd(endpoint, error)
 
-    def exit_with(self, code: object) -> None:
+    def record_exit_code(self, code: object) -> None:
         """Keeps the first exit code that means a failure. As for `sys.exit`, a text stands for 1."""
         if code and not self._exit_code:
             self._exit_code = int(code) if isinstance(code, int) else 1
@@ -120,7 +134,7 @@ class UserLog:
 def merge_reports(reports: Sequence[UsersReport]) -> UsersReport:
     """Merges the reports of a load's processes into one."""
     classes: dict[str, UserClass] = {}
-    exceptions: list[Raised] = []
+    exceptions: list[ExceptionTally] = []
     completed: set[str] = set()
     failed: dict[str, FailedAtEnd] = {}
     needed: dict[str, int] = {}

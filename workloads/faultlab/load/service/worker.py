@@ -9,37 +9,37 @@ from gevent import getcurrent
 
 from faultlab.contract.load import LoadConfig, LoadPace
 from faultlab.contract.timeouts import Timeouts
-from faultlab.contract.users import TASK, USER_STOPPED, After, Raised
+from faultlab.contract.users import TASK, USER_STOPPED, ExceptionTally, PrecedingOutcome
 from faultlab.history.events import EventType
 from faultlab.load.recorder import history_path, late_path
-from faultlab.load.service.ending import Ending
-from faultlab.load.service.error_kinds import status_in
+from faultlab.load.service.ending import LoadEnding
+from faultlab.load.service.error_kinds import find_status
 from faultlab.load.service.errors import explain
-from faultlab.load.service.exceptions import NO_ERRORS
+from faultlab.load.service.exceptions import CONTROL_FLOW_EXCEPTIONS
 from faultlab.load.service.long_requests import LongRequests
 from faultlab.load.service.old_connections import REPORT_LAG_NS, OldConnections
-from faultlab.load.service.outcomes import failure, is_unanswered, rejection
-from faultlab.load.service.recorder import Ended, Lane, RequestRecorder
+from faultlab.load.service.outcomes import classify_failure, describe_rejection, is_unanswered
+from faultlab.load.service.recorder import EndedRequest, Lane, RequestRecorder
 from faultlab.load.service.responses import Body, ResponseSampler, get_buffered_body
 from faultlab.load.service.settings import STOP_TIMEOUT_S
 from faultlab.load.service.user_log import UserLog
 from faultlab.load.worker import SETTLED_AFTER_NS, BaseWorker
 
 MEMBER_HEADER: Final = "x-served-by"
-WATCH_S: Final = 0.25
+WATCH_INTERVAL_S: Final = 0.25
 HUNG_NS: Final = 1_000_000_000
 """A request that is cut off sooner by the stop of its user did not hang, and is left out."""
-DRAIN_NS: Final = int((STOP_TIMEOUT_S - WATCH_S) * 1e9)
+DRAIN_NS: Final = int((STOP_TIMEOUT_S - WATCH_INTERVAL_S) * 1e9)
 """How long the end of the load waits for answers: until just before Locust kills the users."""
 NO_REQUEST_NS: Final = 3_000_000_000
 """How long the locustfile may raise exceptions before its first request."""
-SILENT_NS: Final = 30_000_000_000
+FIRST_REQUEST_TIMEOUT_NS: Final = 30_000_000_000
 """How long a run waits for the first request to end, unless a timeout is longer. Its warm-up counts from
 there."""
-_RAISE: Final = "; if it is meant to take longer, raise requestTimeout"
+_RAISE_TIMEOUT_ADVICE: Final = "; if it is meant to take longer, raise requestTimeout"
 _SOCKET_MODULES: Final = ("gevent/_socketcommon.py", "gevent/_socket3.py", "gevent/ssl.py")
 _OK: Final[tuple[EventType, None]] = ("ok", None)
-_LOCAL: Final = "faultlab"
+_SPAWN_TREE_KEY: Final = "faultlab"
 _now: Final = time.monotonic_ns
 
 
@@ -58,20 +58,20 @@ class UserState(msgspec.Struct):
     """The qualified name of its current task."""
     active_ns: int = 0
     """When that task began, or its latest request ended."""
-    after: After = "nothing"
+    after: PrecedingOutcome = "nothing"
     """The outcome of that task's latest request."""
-    latest: Ended | None = None
+    latest: EndedRequest | None = None
     """The current task's latest request, as the recorder got it."""
     body: Body | None = None
     """The body of its response, which the task may still reject by raising an exception."""
-    error: tuple[BaseException, Raised] | None = None
+    error: tuple[BaseException, ExceptionTally] | None = None
     """The current task's latest exception, with its entry in the log."""
 
     def begin_task(self, name: str) -> None:
         self.task, self.active_ns, self.after, self.latest, self.error = name, _now(), "nothing", None, None
 
 
-class Request(msgspec.Struct, eq=False):
+class OpenRequest(msgspec.Struct, eq=False):
     """A request whose start was seen, and which is not recorded yet."""
 
     method: Any
@@ -93,12 +93,12 @@ class ServiceWorker(BaseWorker):
     recorder: RequestRecorder
 
     def __init__(
-        self, config: LoadConfig, log: UserLog, ending: Ending, *, number: int, start_ns: int
+        self, config: LoadConfig, log: UserLog, ending: LoadEnding, *, number: int, start_ns: int
     ) -> None:
         paths = history_path(config.data_dir, number), late_path(config.data_dir, number)
         timeouts = config.timeouts or Timeouts()
         self._long_requests = LongRequests(timeouts)
-        self._silent_ns = max(SILENT_NS, round(timeouts.longest_ms * 1e6))
+        self._silent_ns = max(FIRST_REQUEST_TIMEOUT_NS, round(timeouts.longest_ms * 1e6))
         recorder = RequestRecorder(
             paths if config.record else None,
             service=config.members[0].name,
@@ -115,14 +115,14 @@ class ServiceWorker(BaseWorker):
         """When the load began to end. Later requests are left out: they would not get their time."""
         self._first_user_ns: int | None = None
         self._users: dict[Any, UserState] = {}
-        self._nobody = UserState()
+        self._no_user = UserState()
         """The state for requests from outside any user, such as those of event hooks."""
-        self._open: set[Request] = set()
+        self._open: set[OpenRequest] = set()
         self._first_error: tuple[int, str] | None = None
         self._has_requested = False
         self._keeps_bodies = config.held_back and config.response_bodies is not False
         self._sampler = ResponseSampler()
-        self.reporting: dict[Any, Request] = {}
+        self.reporting: dict[Any, OpenRequest] = {}
         """The request that the next event of a greenlet is about."""
         self._connections = OldConnections(config.members[0].host, config.members[0].client_port)
         if config.held_back:  # Only a scenario's load is judged.
@@ -130,11 +130,11 @@ class ServiceWorker(BaseWorker):
             log.old_connections = lambda: self._connections.spans(start_ns)
         gevent.spawn(self._watch)
 
-    def user_started(self, greenlet: Any, user_class: str) -> None:
+    def on_user_started(self, greenlet: Any, user_class: str) -> None:
         """Follows a user's greenlet, which must not have run yet."""
         user = self._users[greenlet] = UserState(user_class, active_ns=_now())
-        self.log.started(user_class)
-        greenlet.spawn_tree_locals = {_LOCAL: user}
+        self.log.record_start(user_class)
+        greenlet.spawn_tree_locals = {_SPAWN_TREE_KEY: user}
         greenlet.rawlink(self._user_ended)
         self._changed_ns = _now()
         self._first_user_ns = self._first_user_ns or self._changed_ns
@@ -146,20 +146,20 @@ class ServiceWorker(BaseWorker):
         if self.setup_ended_ns is None and self._first_user_ns is not None:
             self.setup_ended_ns = _now()
 
-    def user_failed(self, error: BaseException) -> None:
+    def on_user_exception(self, error: BaseException) -> None:
         """Counts an exception that the locustfile raised in this greenlet, unless the load is ending."""
         if self._ends_ns is None:
             self._count_exception(self.user_of(getcurrent()), error)
 
-    def take_turn(self) -> bool:
+    def wait_for_schedule(self) -> bool:
         """Waits until the current user's next request is due; False where there is no schedule."""
-        due_ns = self.user_of(getcurrent()).intended_ns = self._wait_for_turn()
+        due_ns = self.user_of(getcurrent()).intended_ns = self._wait_for_arrival()
         return due_ns is not None
 
-    def begin(self, greenlet: Any, method: Any, name: Any) -> Request:
+    def begin_request(self, greenlet: Any, method: Any, name: Any) -> OpenRequest:
         """Registers a request that starts now, and returns it."""
         self.end_setup()
-        request = Request(method, name, self._users.get(greenlet) or self.user_of(greenlet), _now())
+        request = OpenRequest(method, name, self._users.get(greenlet) or self.user_of(greenlet), _now())
         self._open.add(request)
         return request
 
@@ -180,7 +180,7 @@ class ServiceWorker(BaseWorker):
             self.end_setup()
             user, end_ns = self.user_of(greenlet), _now()
             begin_ns = max(end_ns - max(int((response_time or 0) * 1e6), 1), self._start_ns)
-            request, earliest_ns = Request("", "", user, begin_ns), begin_ns - REPORT_LAG_NS
+            request, earliest_ns = OpenRequest("", "", user, begin_ns), begin_ns - REPORT_LAG_NS
         elif request in self._open:
             self._open.remove(request)
             earliest_ns, end_ns = request.begin_ns, request.answered_ns or _now()
@@ -195,18 +195,18 @@ class ServiceWorker(BaseWorker):
         member = context.get("member") if context and isinstance(context, dict) else None
         if member is None and status is not None and (headers := getattr(response, "headers", None)):
             member = headers.get(MEMBER_HEADER)
-        outcome, error = failure(exception, status) if exception else _OK
+        outcome, error = classify_failure(exception, status) if exception else _OK
         if outcome == "info":
             status = None  # Only its headers came.
         elif exception and status is None:
-            status = status_in(exception)
+            status = find_status(exception)
         request.method, request.name = request_type, name
         self._has_requested = True
-        self._connections.requested(greenlet, earliest_ns, end_ns, succeeded=outcome == "ok")
+        self._connections.record_request(greenlet, earliest_ns, end_ns, succeeded=outcome == "ok")
         body = get_buffered_body(response, status) if status and self._keeps_bodies else None
         self._record(request, end_ns, outcome, status, member, error, body)
 
-    def unreported(self, request: Request, error: BaseException | None) -> None:
+    def record_unreported(self, request: OpenRequest, error: BaseException | None) -> None:
         """Records a request of which Locust fires no event. `error` is what its `with` block raised."""
         if request not in self._open:
             return
@@ -220,22 +220,22 @@ class ServiceWorker(BaseWorker):
         self.reporting[getcurrent()] = request
         self.on_request(**{**meta, "exception": error})
 
-    def cut_off(self, request: Request) -> None:
+    def record_abandoned(self, request: OpenRequest) -> None:
         """Records a request that will get no answer."""
         if request.answer is not None:
-            self.unreported(request, None)
+            self.record_unreported(request, None)
         elif request in self._open:
             self._open.remove(request)
             self._record_hung(request)
 
-    def cut_off_wait(self, user: UserState) -> None:
+    def record_abandoned_wait(self, user: UserState) -> None:
         """Records a user's wait for a socket as a hung request, since a custom client reports nothing about
         one.
         """
         if user.waiting is not None:
             since_ns, function = user.waiting
             user.waiting = None
-            self._record_hung(Request(TASK, function, user, since_ns))
+            self._record_hung(OpenRequest(TASK, function, user, since_ns))
 
     def pace(self) -> LoadPace | None:
         """Returns the throughput and latency, even while users come and go, since abort and stop conditions
@@ -274,9 +274,9 @@ class ServiceWorker(BaseWorker):
         while (self._users or self._open) and _now() < give_up_ns:
             gevent.sleep(0.01)
         for request in list(self._open):
-            self.cut_off(request)
+            self.record_abandoned(request)
         for user in self._users.values():
-            self.cut_off_wait(user)
+            self.record_abandoned_wait(user)
         self.recorder.flush()
         self.responses = self._sampler.build_samples()
         self.drained = True
@@ -294,7 +294,7 @@ class ServiceWorker(BaseWorker):
     def user_of(self, greenlet: Any) -> UserState:
         """Returns the user that runs in this greenlet, or that has spawned it."""
         shared = getattr(greenlet, "spawn_tree_locals", None)
-        user: UserState = shared.get(_LOCAL, self._nobody) if shared else self._nobody
+        user: UserState = shared.get(_SPAWN_TREE_KEY, self._no_user) if shared else self._no_user
         return user
 
     def _user_ended(self, greenlet: Any) -> None:
@@ -305,17 +305,20 @@ class ServiceWorker(BaseWorker):
         if self._ends_ns is not None:
             return
         if user.dismissed:
-            self.log.dismissed(user.user_class)
-        elif error is None or isinstance(error, NO_ERRORS):
-            self.log.ended(user.user_class, None)
+            self.log.record_dismissal(user.user_class)
+        elif error is None or isinstance(error, CONTROL_FLOW_EXCEPTIONS):
+            self.log.record_end(user.user_class, None)
         else:
-            self.log.ended(user.user_class, self._count_exception(user, error))
+            self.log.record_end(user.user_class, self._count_exception(user, error))
 
-    def _count_exception(self, user: UserState, error: BaseException) -> Raised:
+    def _count_exception(self, user: UserState, error: BaseException) -> ExceptionTally:
         """Logs the exception and makes it a failed request, unless that has been done."""
         if user.error is not None and user.error[0] is error:
             return user.error[1]
-        entry, explained = self.log.raised(error, user.task, user.after), explain(error, self.log.source)
+        entry, explained = (
+            self.log.record_exception(error, user.task, user.after),
+            explain(error, self.log.source),
+        )
         user.error = error, entry
         self._first_error = self._first_error or (_now(), explained)
         if user.after == "failure":
@@ -323,13 +326,13 @@ class ServiceWorker(BaseWorker):
         now_ns, name = _now(), user.task.rpartition(".")[2] or "(none)"
         if is_unanswered(error):
             # A client without Locust's event has timed out, or has lost its connection.
-            outcome, text = failure(error, None)
-            request = Request(TASK, name, user, min(user.active_ns or now_ns, now_ns - 1))
+            outcome, text = classify_failure(error, None)
+            request = OpenRequest(TASK, name, user, min(user.active_ns or now_ns, now_ns - 1))
             self._record(request, now_ns, outcome, error=text)
         else:
-            text = rejection(error, explained)
+            text = describe_rejection(error, explained)
             if user.latest is None or not self.recorder.reject(user.latest, text):
-                self._record(Request(TASK, name, user, now_ns - 1), now_ns, "fail", error=text)
+                self._record(OpenRequest(TASK, name, user, now_ns - 1), now_ns, "fail", error=text)
             else:
                 self._sample_response(user, text)
         user.after = "failure"
@@ -337,7 +340,7 @@ class ServiceWorker(BaseWorker):
 
     def _record(
         self,
-        request: Request,
+        request: OpenRequest,
         end_ns: int,
         outcome: EventType,
         status: int | None = None,
@@ -363,7 +366,7 @@ class ServiceWorker(BaseWorker):
             _, method, name, *_ = user.latest
             self._sampler.add(f"{method} {name}", error, user.body)
 
-    def _record_hung(self, request: Request) -> None:
+    def _record_hung(self, request: OpenRequest) -> None:
         now_ns = _now()
         if now_ns - request.begin_ns < HUNG_NS:
             return
@@ -376,7 +379,7 @@ class ServiceWorker(BaseWorker):
 
     def _watch(self) -> None:
         while self.phase != "finished":
-            gevent.sleep(WATCH_S)
+            gevent.sleep(WATCH_INTERVAL_S)
             self.recorder.flush()
             self._find_waits()
             self._record_forgotten()
@@ -393,7 +396,11 @@ class ServiceWorker(BaseWorker):
                 self.give_up(f"no user has made a request: {error}")
         elif self._config.held_back and self._users and silent_ns > self._silent_ns:
             hung = next(
-                (f"{request.method} {request.name} has no answer{_RAISE}" for request in self._open), None
+                (
+                    f"{request.method} {request.name} has no answer{_RAISE_TIMEOUT_ADVICE}"
+                    for request in self._open
+                ),
+                None,
             )
             reason = hung or "a custom client has to fire Locust's request event"
             self.give_up(f"no request has ended within {self._silent_ns / 1e9:.0f} s: {reason}")
@@ -403,7 +410,7 @@ class ServiceWorker(BaseWorker):
         long_ago_ns = _now() - HUNG_NS
         for request in [candidate for candidate in self._open if 0 < candidate.answered_ns < long_ago_ns]:
             if not getattr(request.answer, "_entered", False):
-                self.unreported(request, None)
+                self.record_unreported(request, None)
 
     def _find_waits(self) -> None:
         """Notes which users are waiting for a socket outside any known request, as custom clients do."""
@@ -415,6 +422,6 @@ class ServiceWorker(BaseWorker):
             ):
                 user.waiting = None
             elif user.waiting is None:
-                while frame.f_back and not self.log.source.has(frame.f_code.co_filename):
+                while frame.f_back and not self.log.source.contains(frame.f_code.co_filename):
                     frame = frame.f_back
                 user.waiting = now_ns, frame.f_code.co_name

@@ -9,10 +9,10 @@ import msgspec
 from faultlab.contract.load_timeline import ErrorCount
 from faultlab.history.events import EventType
 
-MOST_ERRORS: Final = 50
+MAX_ERRORS: Final = 50
 """The limit on distinct errors; further ones count as `OTHERS`."""
 OTHERS: Final = "other errors"
-_LONGEST: Final = 160
+_MAX_ERROR_LENGTH: Final = 160
 _VARYING: Final = re.compile(r"(?<![\w-])\d(?:[\d.:]*\d)?")
 
 
@@ -25,7 +25,7 @@ class ErrorTotal(msgspec.Struct):
     last_ns: int = 0
 
 
-class Errors:
+class ErrorCounter:
     """Counts one worker's errors."""
 
     def __init__(self) -> None:
@@ -33,8 +33,8 @@ class Errors:
 
     def add(self, outcome: EventType, error: str, now_ns: int) -> str:
         """Counts an error, ignoring variable parts such as ports and terms; returns it as it was counted."""
-        key = outcome, _VARYING.sub("…", error)[:_LONGEST]
-        if key not in self._totals and len(self._totals) >= MOST_ERRORS:
+        key = outcome, _VARYING.sub("…", error)[:_MAX_ERROR_LENGTH]
+        if key not in self._totals and len(self._totals) >= MAX_ERRORS:
             key = outcome, OTHERS
         total = self._totals.setdefault(key, ErrorTotal(*key))
         total.count += 1
@@ -45,7 +45,7 @@ class Errors:
         return list(self._totals.values())
 
 
-def together(all_totals: Iterable[Iterable[ErrorTotal]], ahead_ms: int) -> list[ErrorCount]:
+def merge_errors(all_totals: Iterable[Iterable[ErrorTotal]], ahead_ms: int) -> list[ErrorCount]:
     """Merges the workers' errors, most frequent first. `ahead_ms` is the wall clock's offset from theirs."""
     sums: dict[tuple[EventType, str], tuple[int, int]] = {}
     for totals in all_totals:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from faultlab.contract.load import MemberOutcomes
 
 MIN_IDLE_NS: Final = 2_000_000_000
-MIN_IDLE_TURNS: Final = 20
+MIN_IDLE_OPERATIONS: Final = 20
 """The load has left a member after MIN_IDLE_NS and this many operations per member went elsewhere. Time alone
 would misjudge a slow load, and a count alone would misjudge a client that pauses after an error."""
 
@@ -47,7 +47,7 @@ class MemberCounter:
         for member, outcomes in self._outcomes.items():
             idle_ns = now_ns - max(outcomes.served_ns, outcomes.failed_ns)
             idle_operations = (self._completed - self._last_completion[member]) / len(self._outcomes)
-            is_addressed = member in awaited or idle_ns < MIN_IDLE_NS or idle_operations < MIN_IDLE_TURNS
+            is_addressed = member in awaited or idle_ns < MIN_IDLE_NS or idle_operations < MIN_IDLE_OPERATIONS
             report[member] = replace(outcomes, is_addressed=is_addressed)
         return report
 

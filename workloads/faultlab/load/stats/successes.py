@@ -10,10 +10,10 @@ from typing import Final
 
 from locust.stats import RequestStats, StatsEntry
 
-EVERY_S: Final = 0.25
+FLUSH_INTERVAL_S: Final = 0.25
 
 
-class Successes:
+class SuccessBuffer:
     """Buffers one process's successes. `clock` returns Unix time in seconds."""
 
     def __init__(self, stats: RequestStats, protocol: str, clock: Callable[[], float]) -> None:
@@ -33,11 +33,11 @@ class Successes:
         """Passes the buffered latencies to Locust; to be called every `FLUSH_INTERVAL_S`, and at the end."""
         batch, self._latencies = self._latencies, {}
         for name, latencies in batch.items():
-            entry = self._entry(name, latencies)
+            entry = self._build_entry(name, latencies)
             self._stats.total.extend(entry)
             self._stats.get(name, self._protocol).extend(entry)
 
-    def _entry(self, name: str, latencies: list[float]) -> StatsEntry:
+    def _build_entry(self, name: str, latencies: list[float]) -> StatsEntry:
         entry = StatsEntry(self._stats, name, self._protocol)
         now = self._clock()
         entry.start_time = entry.last_request_timestamp = now
@@ -45,11 +45,11 @@ class Successes:
         entry.num_reqs_per_sec = {int(now): len(latencies)}
         entry.total_response_time = sum(latencies)
         entry.min_response_time, entry.max_response_time = min(latencies), max(latencies)
-        entry.response_times = _rounded(latencies)
+        entry.response_times = _build_histogram(latencies)
         return entry
 
 
-def _rounded(latencies: list[float]) -> dict[int, int]:
+def _build_histogram(latencies: list[float]) -> dict[int, int]:
     """Builds a histogram with two significant digits, as Locust does."""
     histogram: dict[int, int] = {}
     for latency_ms, count in Counter(map(round, latencies)).items():

@@ -11,14 +11,14 @@ import msgspec
 
 from faultlab.contract.load import percentile
 from faultlab.contract.observatory import TICK_MS
-from faultlab.load.recorder import Completion, Recorder
+from faultlab.load.recorder import Completion, HistoryRecorder
 
 TIMEOUT_MS: Final = 1500
 """How long a tick waits for missing workers."""
 NS_PER_MS: Final = 1_000_000
-MOST_AT_ONCE: Final = 12
+MAX_TICKS_AT_ONCE: Final = 12
 """A process that was stalled for longer no longer has the earlier completions."""
-_PLACE: Final = {"ok": 0, "fail": 1, "info": 2}
+_OUTCOME_INDEX: Final = {"ok": 0, "fail": 1, "info": 2}
 
 
 class Tick(msgspec.Struct):
@@ -39,29 +39,33 @@ class Ticker:
     `clock` is its recorder's, in nanoseconds; `wall_ms` returns milliseconds since 1970.
     """
 
-    def __init__(self, recorder: Recorder, clock: Callable[[], int], wall_ms: Callable[[], int]) -> None:
+    def __init__(
+        self, recorder: HistoryRecorder, clock: Callable[[], int], wall_ms: Callable[[], int]
+    ) -> None:
         self._recorder = recorder
         self._clock = clock
         self._wall_ms = wall_ms
-        self._reported_ms = _end_before(wall_ms())
+        self._reported_ms = _last_tick_end(wall_ms())
 
-    def over(self) -> list[Tick]:
+    def take_completed(self) -> list[Tick]:
         """Returns the ticks that have ended since the last call."""
         now_ms, now_ns = self._wall_ms(), self._clock()
-        last_ms = _end_before(now_ms)
-        self._reported_ms = max(self._reported_ms, last_ms - MOST_AT_ONCE * TICK_MS)
+        last_ms = _last_tick_end(now_ms)
+        self._reported_ms = max(self._reported_ms, last_ms - MAX_TICKS_AT_ONCE * TICK_MS)
         ticks: list[Tick] = []
         while self._reported_ms < last_ms:
             end_ns = now_ns - (now_ms - self._reported_ms - TICK_MS) * NS_PER_MS
             self._reported_ms += TICK_MS
             done = self._recorder.completed_between(end_ns - TICK_MS * NS_PER_MS, end_ns)
-            ticks.append(tick_of(self._reported_ms, done))
+            ticks.append(build_tick(self._reported_ms, done))
         return ticks
 
 
-def tick_of(end_ms: int, completions: list[Completion]) -> Tick:
+def build_tick(end_ms: int, completions: list[Completion]) -> Tick:
     """Summarizes the completions of the tick that ends at `end_ms`."""
-    counts = Counter((done.member, 0 if done.answered else _PLACE[done.outcome]) for done in completions)
+    counts = Counter(
+        (done.member, 0 if done.answered else _OUTCOME_INDEX[done.outcome]) for done in completions
+    )
     latencies = sorted(done.latency_ms for done in completions if done.outcome == "ok")
     return Tick(
         end_ms,
@@ -71,45 +75,45 @@ def tick_of(end_ms: int, completions: list[Completion]) -> Tick:
     )
 
 
-class AllTicks:
+class TickAggregator:
     """Sums the ticks that workers report at different times."""
 
     def __init__(self, workers: int) -> None:
         self._workers = workers
         self._open: dict[int, list[Tick]] = {}
-        self._given_ms = 0
+        self._returned_until_ms = 0
 
     def add(self, ticks: list[Tick]) -> None:
         for tick in ticks:
-            if tick.end_ms > self._given_ms:
+            if tick.end_ms > self._returned_until_ms:
                 self._open.setdefault(tick.end_ms, []).append(tick)
 
-    def over(self, now_ms: int) -> list[Tick]:
+    def take_completed(self, now_ms: int) -> list[Tick]:
         """Returns, once and in order, the ticks that all workers have reported or that have timed out."""
         completed: list[Tick] = []
         for end_ms in sorted(self._open):
             if len(self._open[end_ms]) < self._workers and end_ms > now_ms - TIMEOUT_MS:
                 break
-            completed.append(_sum(self._open.pop(end_ms)))
-            self._given_ms = end_ms
+            completed.append(_sum_ticks(self._open.pop(end_ms)))
+            self._returned_until_ms = end_ms
         return completed
 
 
-def _sum(parts: list[Tick]) -> Tick:
-    if len(parts) == 1:
-        return parts[0]
+def _sum_ticks(ticks: list[Tick]) -> Tick:
+    if len(ticks) == 1:
+        return ticks[0]
     members: dict[str, tuple[int, int, int]] = {}
-    for tick in parts:
+    for tick in ticks:
         for name, (ok, fail, info) in tick.members.items():
             before = members.get(name, (0, 0, 0))
             members[name] = (before[0] + ok, before[1] + fail, before[2] + info)
     return Tick(
-        parts[0].end_ms,
+        ticks[0].end_ms,
         members,
-        max((tick.p50_ms for tick in parts if tick.p50_ms is not None), default=None),
-        max((tick.p99_ms for tick in parts if tick.p99_ms is not None), default=None),
+        max((tick.p50_ms for tick in ticks if tick.p50_ms is not None), default=None),
+        max((tick.p99_ms for tick in ticks if tick.p99_ms is not None), default=None),
     )
 
 
-def _end_before(now_ms: int) -> int:
+def _last_tick_end(now_ms: int) -> int:
     return now_ms - now_ms % TICK_MS

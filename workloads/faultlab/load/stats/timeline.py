@@ -11,14 +11,14 @@ from typing import Final
 import msgspec
 
 from faultlab.contract.load import LoadChange
-from faultlab.contract.load_timeline import LOAD_ID, ErrorCount, LabNews, TimelineNews
+from faultlab.contract.load_timeline import LOAD_ID, ErrorCount, LabUpdate, TimelineUpdate
 from faultlab.contract.observatory import Change, Fault, Gone, Lab, Load, Mark, Run, Slice, System
 from faultlab.contract.observatory import Tick as TickChange
 from faultlab.load.stats.ticks import Tick
 
-MOST_BYTES: Final = 16 * 1024**2
+MAX_BYTES: Final = 16 * 1024**2
 """About an hour of a load on nine members."""
-AT_ONCE_BYTES: Final = 512 * 1024
+MAX_READ_BYTES: Final = 512 * 1024
 _Key = tuple[str, str]
 
 
@@ -28,31 +28,31 @@ class Timeline:
     `instance_id` distinguishes its ids from those of another load at the same address.
     """
 
-    def __init__(self, life: str, *, most_bytes: int = MOST_BYTES) -> None:
-        self._life = life
-        self._most_bytes = most_bytes
+    def __init__(self, instance_id: str, *, max_bytes: int = MAX_BYTES) -> None:
+        self._instance_id = instance_id
+        self._max_bytes = max_bytes
         self._kept: deque[tuple[Change, bytes]] = deque()
         self._bytes = 0
-        self._before: dict[_Key, bytes] = {}
+        self._evicted_state: dict[_Key, bytes] = {}
         """The state produced by the evicted changes."""
-        self._now: dict[_Key, Change] = {}
+        self._current_state: dict[_Key, Change] = {}
         self._end = 0
         """How many changes there ever were."""
-        self._noted = 0
+        self._load_changes_added = 0
         self._page = ""
-        self._has_news = False
+        self._has_lab_events = False
 
-    def add_news(self, news: LabNews) -> None:
+    def add_lab_events(self, events: LabUpdate) -> None:
         """Adds an update from the operator."""
-        self._has_news = True
-        self._page = news.page or self._page
-        for change in news.changes:
+        self._has_lab_events = True
+        self._page = events.page or self._page
+        for change in events.changes:
             if isinstance(change, Lab):
-                self._replace(change)
+                self._replace_lab_state(change)
             else:
                 self._add(change)
 
-    def tick(self, tick: Tick) -> None:
+    def add_tick(self, tick: Tick) -> None:
         """Adds the load's counts for one tick."""
         ok = fail = info = 0
         for member_ok, member_fail, member_info in tick.members.values():
@@ -68,78 +68,82 @@ class Timeline:
         `start_ms` is the history's time zero on the wall clock.
         """
         self._add(load)
-        for change in changes[self._noted :]:
-            self._add(_mark(change, start_ms))
-        self._noted = len(changes)
+        for change in changes[self._load_changes_added :]:
+            self._add(_to_mark(change, start_ms))
+        self._load_changes_added = len(changes)
 
-    def read(self, after: str, now_ms: int, errors: Iterable[ErrorCount] = ()) -> TimelineNews:
+    def read(self, after: str, now_ms: int, errors: Iterable[ErrorCount] = ()) -> TimelineUpdate:
         """Returns the changes after this id, or everything retained if the id is unknown."""
         first = self._end - len(self._kept)
         instance_id, _, number = after.rpartition("-")
-        begin = int(number) if instance_id == self._life and number.isdecimal() and len(number) < 16 else -1
+        begin = (
+            int(number)
+            if instance_id == self._instance_id and number.isdecimal() and len(number) < 16
+            else -1
+        )
         whole = not first <= begin <= self._end
-        encoded = list(self._before.values()) if whole else []
+        encoded = list(self._evicted_state.values()) if whole else []
         begin = first if whole else begin
         size = 0
         for index in range(begin - first, len(self._kept)):
             encoded.append(self._kept[index][1])
             size += len(encoded[-1])
             begin += 1
-            if size > AT_ONCE_BYTES:
+            if size > MAX_READ_BYTES:
                 break
-        return TimelineNews(
-            id=f"{self._life}-{begin}",
+        return TimelineUpdate(
+            id=f"{self._instance_id}-{begin}",
             now_ms=now_ms,
             whole=whole,
             more=begin < self._end,
             page=self._page,
-            told=self._has_news,
+            told=self._has_lab_events,
             errors=tuple(errors),
             changes=tuple(map(msgspec.Raw, encoded)),
         )
 
-    def _replace(self, lab: Lab) -> None:
+    def _replace_lab_state(self, lab: Lab) -> None:
         resources: list[System | Fault | Run] = [*lab.systems, *lab.faults, *lab.runs]
         ids = {resource.id for resource in resources}
-        for id_ in {id_ for _, id_ in self._now} - ids - {LOAD_ID}:
+        for id_ in {id_ for _, id_ in self._current_state} - ids - {LOAD_ID}:
             self._add(Gone(lab.at_ms, id_))
         for resource in resources:
             self._add(msgspec.structs.replace(resource, at_ms=lab.at_ms))
 
     def _add(self, change: Change) -> None:
-        key = _key(change)
+        key = _state_key(change)
         if isinstance(change, Gone):
-            for known in [known for known in self._now if known[1] == change.id]:
-                del self._now[known]
+            for known in [known for known in self._current_state if known[1] == change.id]:
+                del self._current_state[known]
         elif key is not None:
-            before = self._now.get(key)
+            before = self._current_state.get(key)
             if before is not None and msgspec.structs.replace(before, at_ms=change.at_ms) == change:
                 return
-            self._now[key] = change
+            self._current_state[key] = change
         data = msgspec.json.encode(change)
         self._kept.append((change, data))
         self._end += 1
         self._bytes += len(data)
-        while self._bytes > self._most_bytes and len(self._kept) > 1:
-            self._forget(*self._kept.popleft())
+        while self._bytes > self._max_bytes and len(self._kept) > 1:
+            self._evict(*self._kept.popleft())
 
-    def _forget(self, change: Change, data: bytes) -> None:
+    def _evict(self, change: Change, data: bytes) -> None:
         self._bytes -= len(data)
-        key = _key(change)
+        key = _state_key(change)
         if isinstance(change, Gone):
-            for known in [known for known in self._before if known[1] == change.id]:
-                del self._before[known]
+            for known in [known for known in self._evicted_state if known[1] == change.id]:
+                del self._evicted_state[known]
         elif key is not None:
-            self._before[key] = data
+            self._evicted_state[key] = data
 
 
-def _key(change: Change) -> _Key | None:
+def _state_key(change: Change) -> _Key | None:
     """Returns the key of a state change; None for other changes."""
     if isinstance(change, TickChange | Mark | Lab | Gone):
         return None
     return str(change.__struct_config__.tag), change.id
 
 
-def _mark(change: LoadChange, start_ms: int) -> Mark:
+def _to_mark(change: LoadChange, start_ms: int) -> Mark:
     event = f"Load{change.what[0].upper()}{change.what[1:]}"
     return Mark(start_ms + change.time_ns // 1_000_000, event, change.message, of=LOAD_ID)

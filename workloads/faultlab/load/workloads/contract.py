@@ -98,7 +98,7 @@ class Keyspace:
         """
         return f"{self._prefix}{name}"
 
-    def numbered(self, letter: str, number: int, part: str = "") -> str:
+    def numbered(self, letter: str, number: int, suffix: str = "") -> str:
         """Returns the name of a numbered key: `PREFIX-k7`.
 
         With `in_order` it is `k000007-PREFIX`. The order of the bytes is then that of the numbers, so a store
@@ -106,10 +106,10 @@ class Keyspace:
         `PREFIX-k000007`, which has the same order and shows which key comes next, as with ids.
         """
         if self._number_last:
-            return self.key(f"{letter}{number:06}{part}")
+            return self.key(f"{letter}{number:06}{suffix}")
         if not self._in_order:
-            return self.key(f"{letter}{number}{part}")
-        return f"{letter}{number:06}{part}-{self._prefix}".rstrip("-")
+            return self.key(f"{letter}{number}{suffix}")
+        return f"{letter}{number:06}{suffix}-{self._prefix}".rstrip("-")
 
     def padded(self, value: str) -> str:
         """Returns a value as it is sent. The history records it without the padding."""

@@ -20,7 +20,7 @@ from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, 
 
 _ITEMS: Final = tuple(product for product in PRICES if product != SOLD_OUT)
 """An order that inventory refuses has no effects, so a fault that hits it would show nothing."""
-_REMEMBERED: Final = 5
+_MAX_REMEMBERED_ORDERS: Final = 5
 """The number of orders that a customer remembers; a read shows more than these."""
 
 
@@ -37,8 +37,8 @@ class Customers(Workload):
     def __init__(self, keyspace: Keyspace) -> None:
         self._keyspace = keyspace
         self._items = _ITEMS[: keyspace.hot_items]
-        self._placed: dict[str, deque[str]] = defaultdict(lambda: deque(maxlen=_REMEMBERED))
-        self._unseen: dict[str, deque[str]] = defaultdict(lambda: deque(maxlen=_REMEMBERED))
+        self._placed: dict[str, deque[str]] = defaultdict(lambda: deque(maxlen=_MAX_REMEMBERED_ORDERS))
+        self._unseen: dict[str, deque[str]] = defaultdict(lambda: deque(maxlen=_MAX_REMEMBERED_ORDERS))
 
     def draw(self, f: str, number: int) -> Invocation:
         """Returns an operation of customer `number`. A customer who has nothing to cancel orders instead."""

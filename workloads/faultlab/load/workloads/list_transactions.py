@@ -33,7 +33,7 @@ GROUP_TRANSACTIONS: Final = 32
 _REMEMBERED_READS: Final = 32
 
 
-def _entries(stored: bytes | None) -> list[str]:
+def _parse_entries(stored: bytes | None) -> list[str]:
     """Splits a stored list into its entries, each of which ends with a comma.
 
     Any text after the last comma becomes an entry too, so that it matches no append.
@@ -51,8 +51,8 @@ class ListTransactions:
     type = "list-transaction"
     model = LIST_APPEND
 
-    def __init__(self, keyspace: Keyspace, settings: TransactionSettings, chance: random.Random) -> None:
-        self._keyspace, self._settings, self._chance = keyspace, settings, chance
+    def __init__(self, keyspace: Keyspace, settings: TransactionSettings, generator: random.Random) -> None:
+        self._keyspace, self._settings, self._random = keyspace, settings, generator
         self._drawn: Counter[int] = Counter()
         self._snapshots: deque[tuple[str, frozenset[str]]] = deque(maxlen=_REMEMBERED_READS)
         self.saw_long_fork = False
@@ -74,9 +74,9 @@ class ListTransactions:
         self._drawn[number] += 1
         lists = self._lists(group)
         if pattern == "random":
-            keys = sorted(self._chance.choices(lists, k=self._chance.randint(2, 4)))
-            functions = ["append", *self._chance.choices(("r", "append"), k=len(keys) - 1)]
-            self._chance.shuffle(functions)
+            keys = sorted(self._random.choices(lists, k=self._random.randint(2, 4)))
+            functions = ["append", *self._random.choices(("r", "append"), k=len(keys) - 1)]
+            self._random.shuffle(functions)
             plan = list(zip(functions, keys, strict=True))
         elif pattern == "independent":
             plan = [("append", lists[position % len(lists)])]
@@ -99,15 +99,20 @@ class ListTransactions:
         done: list[list[Any]] = []
         if pattern == "independent" and operation.reads_only:
             keys = self._lists(operation.key)
-            done = [["r", key, _entries(value)] for key, value in zip(keys, send("MGET", *keys), strict=True)]
+            done = [
+                ["r", key, _parse_entries(value)]
+                for key, value in zip(keys, send("MGET", *keys), strict=True)
+            ]
             send("COMMIT")
-            self._compare(operation.key, frozenset[str]().union(*(entries for _, _, entries in done)))
+            self._check_for_long_fork(
+                operation.key, frozenset[str]().union(*(entries for _, _, entries in done))
+            )
             return Answer("ok", done)
         for index, (f, key, value) in enumerate(steps):
             if 0 < index == len(steps) - 1 and self._settings.pause_ms:
                 time.sleep(self._settings.pause_ms / 1000)
             if f == "r":
-                done.append([f, key, _entries(b"".join(send("LRANGE", key, "0", "-1")))])
+                done.append([f, key, _parse_entries(b"".join(send("LRANGE", key, "0", "-1")))])
                 continue
             if pattern == "onCall" and any(leaves for _, _, leaves in done):
                 break
@@ -119,10 +124,10 @@ class ListTransactions:
         send("COMMIT")
         return Answer("ok", done)
 
-    def _compare(self, group: str, shown: frozenset[str]) -> None:
+    def _check_for_long_fork(self, group: str, snapshot: frozenset[str]) -> None:
         others = (other for its_group, other in self._snapshots if its_group == group)
-        self.saw_long_fork |= any(is_long_fork(shown, other) for other in others)
-        self._snapshots.append((group, shown))
+        self.saw_long_fork |= any(is_long_fork(snapshot, other) for other in others)
+        self._snapshots.append((group, snapshot))
 
     def _lists(self, group: str) -> list[str]:
         return [f"{group}.{name}" for name in _LISTS[self._settings.pattern]]

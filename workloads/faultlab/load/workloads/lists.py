@@ -42,7 +42,7 @@ class Lists(Workload):
 
     def draw(self, f: str, number: int) -> Invocation:
         """Draws an operation on this process's current list."""
-        key = self._key(number, self._reached(number))
+        key = self._key(number, self._current_list_index(number))
         if f == READ:
             return Invocation(READ, key, None, self.type)
         self._appended[number] += 1
@@ -52,7 +52,7 @@ class Lists(Workload):
         """Returns a read of every list up to one past this process's current list: others may be ahead."""
         reads: list[Invocation] = []
         for number in range(self._keyspace.count):
-            keys = [self._key(number, index) for index in range(self._reached(number) + 2)]
+            keys = [self._key(number, index) for index in range(self._current_list_index(number) + 2)]
             reads += [Invocation(READ, key, None, self.type) for key in keys]
         return reads
 
@@ -69,8 +69,8 @@ class Lists(Workload):
                 return Answer("ok", value)
         return unexpected(operation, reply)
 
-    def _reached(self, number: int) -> int:
+    def _current_list_index(self, number: int) -> int:
         return self._appended[number] // LIST_LENGTH
 
-    def _key(self, number: int, part: int) -> str:
-        return self._keyspace.numbered("l", number, f".{part}")
+    def _key(self, number: int, index: int) -> str:
+        return self._keyspace.numbered("l", number, f".{index}")

@@ -8,7 +8,7 @@
 | delete | | DEL key | |
 """
 
-from faultlab.history.operations import UNEQUAL
+from faultlab.history.operations import CAS_MISMATCH
 from faultlab.load.workloads.contract import (
     READ,
     Answer,
@@ -77,5 +77,5 @@ class Registers(Workload):
                 self._seen[key] = new
                 return Answer("ok", value)
             if reply == 0:
-                return Answer("fail", error=UNEQUAL)
+                return Answer("fail", error=CAS_MISMATCH)
         return unexpected(operation, reply)

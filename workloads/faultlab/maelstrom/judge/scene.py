@@ -21,7 +21,7 @@ from faultlab.sim.trace import EventKind, TraceEvent
 from faultlab.sim.words import TraceFormatter
 
 MOST_MESSAGES: Final = 40
-MOST_OPERATIONS: Final = 12
+MAX_OPERATIONS: Final = 12
 MOST_MOMENTS: Final = 4
 LINES_PER_MOMENT: Final = 8
 LINES_AT_THE_END: Final = 32
@@ -63,7 +63,7 @@ def scene_of(record: Record, finding: Finding) -> Scene:
     """Picks the requests and replies of a finding's operations, their nodes' messages meanwhile, and log
     lines.
     """
-    operations = finding.operations[-MOST_OPERATIONS:]
+    operations = finding.operations[-MAX_OPERATIONS:]
     own: list[Message] = []
     for operation in operations:
         own += record.history.messages.get(operation.index, ())
@@ -103,7 +103,7 @@ def _meanwhile(record: Record, finding: Finding) -> Iterator[Message]:
     operation.
     """
     spans: list[tuple[str | None, int, int]] = []
-    for operation in finding.operations[-MOST_OPERATIONS:]:
+    for operation in finding.operations[-MAX_OPERATIONS:]:
         if exchange := record.history.messages.get(operation.index):
             request_id = exchange[0].id
             # An operation without a reply has no end, so a fixed number of messages is searched.

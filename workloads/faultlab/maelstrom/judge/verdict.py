@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from faultlab.checker.consistency.check import collector_paused
+from faultlab.checker.consistency.check import pause_garbage_collector
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import Verdict
 from faultlab.maelstrom.findings import Finding
@@ -22,7 +22,7 @@ class Judgement(NamedTuple):
     figures: Sequence[Figure]
 
 
-@collector_paused()
+@pause_garbage_collector()
 def judge(record: Record) -> Judgement:
     """Runs all checks on a record, and sums their findings up in a verdict."""
     findings = _findings(record)

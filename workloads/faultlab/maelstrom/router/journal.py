@@ -75,12 +75,12 @@ class Log:
     def chunks(self) -> Iterator[bytes]:
         return (data for _, data in self._chunks)
 
-    def lines(self, from_ns: int, to_ns: int, most: int = 10_000) -> list[LogLine]:
+    def lines(self, from_ns: int, to_ns: int, limit: int = 10_000) -> list[LogLine]:
         """Returns the last `limit` non-empty lines written between two times, oldest first.
 
         A line that was written in pieces is joined, and a very long one is cut.
         """
-        found: deque[LogLine] = deque(maxlen=most)
+        found: deque[LogLine] = deque(maxlen=limit)
         partial_line = b""
         latest_ns: int | None = None
         for at_ns, data in self._chunks:
@@ -88,7 +88,7 @@ class Log:
                 partial_line = (partial_line[:4096] + data).rpartition(b"\n")[2]
             elif at_ns <= to_ns:
                 *complete, partial_line = (partial_line[:4096] + data).split(b"\n")
-                found.extend(LogLine(at_ns, line) for line in complete[-most:] if line.strip())
+                found.extend(LogLine(at_ns, line) for line in complete[-limit:] if line.strip())
                 latest_ns = at_ns
             elif partial_line:
                 rest, newline, _ = data.partition(b"\n")

@@ -49,7 +49,7 @@ _LONGEST_NS: Final = 60 * SECOND
 _PAUSE: Final = Wait(SECOND // 5)
 
 
-def _fit_poll(asked: Mapping[str, int], reply: Reply) -> Reply:
+def _fit_poll(requested: Mapping[str, int], reply: Reply) -> Reply:
     """Drops keys without messages from a poll's reply.
 
     Raises `ReplyMismatch` for a key that was not requested.
@@ -58,16 +58,16 @@ def _fit_poll(asked: Mapping[str, int], reply: Reply) -> Reply:
     for key, pairs in (reply.value or {}).items():
         if pairs:
             polled[key] = [list(pair) for pair in pairs]
-    if extra := polled.keys() - asked.keys():
+    if extra := polled.keys() - requested.keys():
         raise Misfit(f"nobody asked for the key {shown(min(extra))}")
     return reply._replace(value=polled)
 
 
-def _fit_list(asked: Sequence[str], reply: Reply) -> Reply:
+def _fit_list(requested: Sequence[str], reply: Reply) -> Reply:
     """Keeps the requested keys that have a commit. Null and -1 are common, harmless ways to say none."""
     committed = reply.value or {}
     return reply._replace(
-        value={key: committed[key] for key in asked if committed.get(key) not in (None, -1)}
+        value={key: committed[key] for key in requested if committed.get(key) not in (None, -1)}
     )
 
 

@@ -32,7 +32,7 @@ CAS: Final = Rpc(
 LINEARIZABLE: Final = Check("linearizable", "Did each key behave like one register, in real time?")
 _VALUES: Final = 5
 _MOST_UNKNOWN: Final = 10
-_MOST_OPERATIONS: Final = 1000
+_MAX_OPERATIONS: Final = 1000
 """A key is retired at either limit. Each write with an unknown outcome can double the checker's work."""
 
 
@@ -64,7 +64,7 @@ class LinearizableStore(Workload):
         nodes, groups = len(self.options.nodes), len(self._keys)
         group = client.number // (2 * nodes) % groups
         key = self._keys[group]
-        if key.unknown >= _MOST_UNKNOWN or key.operations >= _MOST_OPERATIONS:
+        if key.unknown >= _MOST_UNKNOWN or key.operations >= _MAX_OPERATIONS:
             key = self._keys[group] = _Key(key.number + groups)
         key.operations += 1
         if self.options.clients >= 2 * nodes:

@@ -4,7 +4,7 @@ from bisect import insort
 from collections.abc import Iterator
 from typing import Final
 
-from faultlab.checker.logs import Logs, Sighting, Violation
+from faultlab.checker.logs import LogHistory, LogViolation, Observation
 from faultlab.contract.lesson import Figure
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
@@ -27,23 +27,23 @@ _ADVICE: Final = {
 
 
 def judge(record: Record) -> Iterator[Finding]:
-    logs = Logs(record.operations)
-    messages = counted(len({(sighting.key, sighting.offset) for sighting in logs.sightings}), "message")
-    yield _first(ONE_LOG, logs.misplaced(), f"{messages}, each at an offset of its own")
-    yield _first(IN_ORDER, logs.out_of_order(), f"{counted(len(logs.polls), 'poll')} skipped nothing")
-    yield _delivered(record, logs.sightings)
+    logs = LogHistory(record.operations)
+    messages = counted(len({(sighting.key, sighting.offset) for sighting in logs.observations}), "message")
+    yield _first(ONE_LOG, logs.find_misplaced(), f"{messages}, each at an offset of its own")
+    yield _first(IN_ORDER, logs.find_out_of_order(), f"{counted(len(logs.polls), 'poll')} skipped nothing")
+    yield _delivered(record, logs.observations)
 
 
-def _first(check: Check, violations: Iterator[Violation], otherwise: str) -> Finding:
+def _first(check: Check, violations: Iterator[LogViolation], otherwise: str) -> Finding:
     if violation := next(violations, None):
         return check.failed(violation.message, *violation.operations, advice=_ADVICE.get(violation.kind, ""))
     return check.passed(otherwise)
 
 
-def _delivered(record: Record, sightings: list[Sighting]) -> Finding:
+def _delivered(record: Record, sightings: list[Observation]) -> Finding:
     sent = [sighting for sighting in sightings if sighting.operation.f == "send"]
     doubt = ""
-    losses: list[tuple[Sighting, Operation]] = []
+    losses: list[tuple[Observation, Operation]] = []
     for node, polls in record.finals("poll").items():
         last_poll_by_key: dict[str, Operation] = {}
         delivered: set[tuple[str, int]] = set()
@@ -66,7 +66,7 @@ def _delivered(record: Record, sightings: list[Sighting]) -> Finding:
     return DELIVERED.passed(f"every node delivered all {counted(len(sent), 'message')}")
 
 
-def _proves_loss(poll: Operation, missing: Sighting) -> bool:
+def _proves_loss(poll: Operation, missing: Observation) -> bool:
     """Returns whether a poll proves a message lost: it had nothing more, or went past the message.
 
     A poll that merely stopped early proves nothing.
@@ -76,7 +76,7 @@ def _proves_loss(poll: Operation, missing: Sighting) -> bool:
     return not stopped_early
 
 
-def _undelivered(losses: list[tuple[Sighting, Operation]]) -> Finding:
+def _undelivered(losses: list[tuple[Observation, Operation]]) -> Finding:
     """Returns the failed finding. Each loss is a send, and the final poll that should have returned it."""
     lost: dict[str, dict[str, list[int]]] = {}
     for send, poll in losses:

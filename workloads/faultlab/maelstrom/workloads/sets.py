@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from faultlab.checker.sets import unexpected_values
+from faultlab.checker.sets import find_unexpected_values
 from faultlab.contract.lesson import Figure
 from faultlab.history import Operation
 from faultlab.intervals import Intervals
@@ -111,7 +111,9 @@ class GrowingSet:
 
     def _invented(self) -> Finding:
         in_order = sorted([*self.adds.values(), *self.reads], key=lambda operation: operation.start)
-        unexpected = unexpected_values(in_order, self._add, lambda read: Intervals.of(read.result))
+        unexpected = find_unexpected_values(
+            in_order, self._add, lambda read: Intervals.from_values(read.result)
+        )
         first, elements = next(unexpected, (None, Intervals()))
         for read in sorted(self.reads, key=lambda read: read.end or 0):
             read_text = f"{read.member}'s read at {seconds(read.start)}"

@@ -7,7 +7,7 @@ from typing import Any, ClassVar, Final
 
 import msgspec
 
-from faultlab.checker.isolation import LEVELS, check_isolation, draw, level_named
+from faultlab.checker.isolation import LEVELS, check_isolation, draw, get_level
 from faultlab.history import Operation
 from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.options import Options
@@ -45,7 +45,7 @@ class Transactions(Workload):
         ]
         yield Request(self.rpcs[0], {"txn": steps}, steps, fit=partial(self._fit, steps))
 
-    def _fit(self, asked: list[list[Any]], reply: Reply) -> Reply:
+    def _fit(self, requested: list[list[Any]], reply: Reply) -> Reply:
         """Checks that a reply repeats the request's steps with the reads filled in.
 
         Raises `ReplyMismatch`.
@@ -54,9 +54,9 @@ class Transactions(Workload):
             return reply
         rule = "return the request's steps in their order, with the reads filled in"
         answered = [list(step) for step in reply.value]
-        if len(answered) != len(asked):
-            raise Misfit(f"that has {counted(len(answered), 'step')} for {len(asked)}: {rule}")
-        for number, (step, answer) in enumerate(zip(asked, answered, strict=True), start=1):
+        if len(answered) != len(requested):
+            raise Misfit(f"that has {counted(len(answered), 'step')} for {len(requested)}: {rule}")
+        for number, (step, answer) in enumerate(zip(requested, answered, strict=True), start=1):
             is_read = step[0] == "r"
             if step[:2] != answer[:2] or not (is_read or shown(step[2]) == shown(answer[2])):
                 raise Misfit(f"its step {number} is {shown(answer)} where {shown(step)} was asked: {rule}")
@@ -75,7 +75,7 @@ class Transactions(Workload):
             elif result.result == "unknown":
                 yield ISOLATED.unknown(f"{name}: {result.message}")
             else:
-                level = level_named(name)
+                level = get_level(name)
                 proof = next(anomaly for anomaly in result.anomalies if level.includes(LEVELS[anomaly.level]))
                 finding = ISOLATED.failed(f"{name} forbids {result.message}", *proof.transactions)
                 yield finding._replace(drawing=draw(proof))

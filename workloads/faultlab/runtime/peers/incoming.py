@@ -3,7 +3,7 @@
 import asyncio
 from typing import Protocol, cast
 
-from faultlab.contract.addresses import host_port
+from faultlab.contract.addresses import format_host_port
 
 from ..errors import ProtocolError
 from .frames import MAX_FRAME_BYTES, MAX_HANDSHAKE_BYTES, FrameReader
@@ -96,7 +96,7 @@ class Incoming(asyncio.Protocol):
         if self.peer is not None:
             return self.peer
         name = self._transport.get_extra_info("peername") if self._transport is not None else None
-        return host_port(name[0], name[1]) if name else "unknown"
+        return format_host_port(name[0], name[1]) if name else "unknown"
 
     def _greet(self, channel: int, payload: bytes) -> None:
         assert self._answering is not None and self._transport is not None  # noqa: PT018

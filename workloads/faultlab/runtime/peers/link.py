@@ -21,7 +21,7 @@ from typing import Protocol, cast
 
 import msgspec
 
-from faultlab.contract.addresses import host_port
+from faultlab.contract.addresses import format_host_port
 
 from ..errors import ProtocolError
 from ..logical_clocks import LogicalClocks, encode_clocks
@@ -327,7 +327,7 @@ class PeerLink:
         reason = str(error) or type(error).__name__
         if reason != self._complaint:
             self._complaint = reason
-            log.info("cannot reach %s at %s: %s", self.peer, host_port(*self._address), reason)
+            log.info("cannot reach %s at %s: %s", self.peer, format_host_port(*self._address), reason)
 
 
 class _Connection(asyncio.Protocol):

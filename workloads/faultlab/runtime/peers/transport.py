@@ -5,7 +5,7 @@ import logging
 import random
 from collections.abc import Callable, Mapping
 
-from faultlab.contract.addresses import host_port, listen_host
+from faultlab.contract.addresses import format_host_port, listen_host
 from faultlab.runtime.peers.authentication import PeerAuthenticator
 
 from ..errors import ListenError, ProtocolError
@@ -130,7 +130,7 @@ class PeerTransport:
             self._server = await loop.create_server(lambda: Incoming(self), listen_host(host), port)
         except OSError as error:
             raise ListenError(
-                f"cannot listen for peers on {host_port(host, port)}: {error.strerror}"
+                f"cannot listen for peers on {format_host_port(host, port)}: {error.strerror}"
             ) from error
         self._running = True
         for link in self.links.values():

@@ -11,7 +11,7 @@ from collections import deque
 from functools import partial
 from typing import Protocol, cast
 
-from faultlab.contract.addresses import host_port
+from faultlab.contract.addresses import format_host_port
 from faultlab.runtime.resp.client_state import ClientState
 from faultlab.runtime.resp.local_commands import ServerInfo, run_local
 
@@ -422,6 +422,6 @@ def _address(found: object) -> str:
     """Returns HOST:PORT for one end of a socket, or "" if it has no such address."""
     match found:
         case (str(host), int(port), *_):
-            return host_port(host, port)
+            return format_host_port(host, port)
         case _:
             return ""

@@ -5,7 +5,7 @@ import os
 import struct
 import time
 
-from faultlab.contract.addresses import host_port, listen_host
+from faultlab.contract.addresses import format_host_port, listen_host
 from faultlab.runtime.resp.local_commands import LOCAL_COMMANDS
 
 from ..durations import Durations
@@ -69,7 +69,7 @@ class RespServer:
             )
         except OSError as error:
             raise ListenError(
-                f"cannot listen for clients on {host_port(host, port)}: {error.strerror}"
+                f"cannot listen for clients on {format_host_port(host, port)}: {error.strerror}"
             ) from error
         self._port = self._server.sockets[0].getsockname()[1]
 

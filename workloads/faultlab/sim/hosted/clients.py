@@ -140,7 +140,7 @@ class ClientPool:
         targets = behaviour.targets(self._rng, candidates)
         operation = _Operation(client, args, simulation.observer.requested(client, args), len(targets))
         for name in targets:
-            simulation.recorder.note("invoke", name, number=client, text=_shown(b" ".join(args)))
+            simulation.recorder.record("invoke", name, number=client, text=_shown(b" ".join(args)))
             simulation.loop.after(
                 simulation.network.delay_ns("clients", name), self._arrive, _Slot(self, operation, name)
             )
@@ -157,7 +157,7 @@ class ClientPool:
         if operation.open:
             operation.open = False
             self._last[operation.client] = reply
-            self.world.recorder.note("complete", number=operation.client, text=text)
+            self.world.recorder.record("complete", number=operation.client, text=text)
             self.world.loop.after(self._pause_ns(), self._ask, operation.client)
 
     def _pause_ns(self) -> int:

@@ -38,7 +38,7 @@ class FakeCalls:
             except Exception as error:
                 result = call.failed(error)
             text = f"{call.to} executes {call.command!r} for {call.sender}: {result.error or result.result!r}"
-            self._world.recorder.note("told", call.to, text=text)
+            self._world.recorder.record("told", call.to, text=text)
             self._carry(call.to, self._caller, lambda: done(result))
 
         server = self._world.machines[call.to].process

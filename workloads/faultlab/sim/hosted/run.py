@@ -131,7 +131,7 @@ def _recover(world: HostedWorld, faults: Faults, pool: ClientPool) -> None:
     for name, machine in world.machines.items():
         machine.repair()
         world.start(name)
-    world.recorder.note("phase", text="recovery")
+    world.recorder.record("phase", text="recovery")
     pool.limit = math.inf
     pool.start()
     before, end = pool.answers, world.loop.now + world.options.recovery_ns
@@ -144,7 +144,7 @@ def _recover(world: HostedWorld, faults: Faults, pool: ClientPool) -> None:
 
 def _settle(world: HostedWorld, pool: ClientPool) -> None:
     """Stops the clients, waits until no member writes, and shows the final state to the observer."""
-    world.recorder.note("phase", text="calm")
+    world.recorder.record("phase", text="calm")
     pool.limit = 0
     world.network.loss = 0.0
     world.last_write_ns = world.loop.now

@@ -38,8 +38,8 @@ class _Watch(Watch):
     def record(self, event: Event) -> None:
         super().record(event)
         state = "leader" if self.leader == self.member else self.role
-        self._recorder.note("role", self.member, self.leader or "", term=self.term or 0, text=state)
-        self._recorder.note("told", self.member, text=event.message)
+        self._recorder.record("role", self.member, self.leader or "", term=self.term or 0, text=state)
+        self._recorder.record("told", self.member, text=event.message)
 
 
 class _Storage(Storage):
@@ -158,8 +158,8 @@ class HostedWorld(World[HostedNode]):
         process.node = HostedNode(self.system, context, protocol, storage, host, watch)
         process.peers.update_peers({other: ("", 0) for other in self.machines if other != name})
         self.begin(process)
-        self.recorder.note("started", name, name, number=process.life, text=role)
-        self.recorder.note("role", name, text=role)
+        self.recorder.record("started", name, name, number=process.life, text=role)
+        self.recorder.record("role", name, text=role)
         self.observer.started(name, storage.state, process.life)
         self.begin_ticks(process)
         return True
@@ -187,7 +187,7 @@ class HostedWorld(World[HostedNode]):
 
     def violated(self, member: str, what: str) -> None:
         """Records an invariant violation and stops the run."""
-        self.recorder.note("violation", member, text=what)
+        self.recorder.record("violation", member, text=what)
         self.violation = self.violation or what
         self.loop.stopped = True
 
@@ -198,7 +198,7 @@ class HostedWorld(World[HostedNode]):
     def _reach(self, process: Process[HostedNode], moment: str) -> None:
         trap = self.traps.pop((process.id, moment), None)
         if trap is not None:
-            self.recorder.note("told", process.id, text=f"{process.id} reaches the moment {moment}")
+            self.recorder.record("told", process.id, text=f"{process.id} reaches the moment {moment}")
             trap()
             process.node.stop()
 

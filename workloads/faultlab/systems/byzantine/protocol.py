@@ -22,7 +22,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from faultlab.contract.byzantine import safe_quorum, tolerated
+from faultlab.contract.byzantine import max_faulty, safe_quorum
 from faultlab.contract.facts.byzantine import Acceptance, Decision
 from faultlab.runtime.hosted.protocol import Answer, MemberContext, Message, ProtocolRole, Request
 
@@ -40,7 +40,7 @@ class Replica(ProtocolRole[DurableState]):
         super().__init__(context, durable)
         self.members = self.group["member"]
         self.others = tuple(name for name in self.members if name != self.name)
-        self.f = tolerated(len(self.members))
+        self.f = max_faulty(len(self.members))
         self.quorum: int = self.settings.quorum or safe_quorum(len(self.members))
         self.log: dict[tuple[Kind, int], dict[tuple[str, bytes], Signed]] = defaultdict(dict)
         """Valid statements by kind and view, then by member and value."""

@@ -6,7 +6,7 @@ from random import Random
 
 from msgspec.structs import replace
 
-from faultlab.contract.byzantine import convincing, safe_quorum, tolerated
+from faultlab.contract.byzantine import is_convincing, max_faulty, safe_quorum
 from faultlab.contract.facts.byzantine import ProvenLie, Suspicion
 from faultlab.runtime.hosted.protocol import Answer, Message, Ready
 from faultlab.runtime.resp.encoder import Result
@@ -52,7 +52,7 @@ class Promises(Observer):
         self._accepted: dict[int, bytes] = {}
         self._commits: dict[tuple[int, bytes], set[str]] = defaultdict(set)
         size = len(self.members)
-        self._enough = (settings.quorum or safe_quorum(size)) - tolerated(size)
+        self._enough = (settings.quorum or safe_quorum(size)) - max_faulty(size)
         """The number of honest COMMITs with which liars could complete a quorum at any time."""
         self._decided: tuple[str, bytes] | None = None
 
@@ -146,7 +146,7 @@ class AsksAll(Client):
         return members
 
     def accepts(self, result: Result, results: Mapping[str, Result]) -> bool:
-        return convincing(result, results.values(), self._members)
+        return is_convincing(result, results.values(), self._members)
 
 
 def _adjust(rng: Random, options: Options) -> Options:

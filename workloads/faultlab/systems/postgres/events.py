@@ -11,7 +11,7 @@ from faultlab.contract.facts.common import ReplicaState
 from faultlab.contract.facts.stores import DataReplaced, Fencing
 from faultlab.contract.member import MemberEvent, Weight
 from faultlab.contract.observatory import REPLICA_STATE
-from faultlab.contract.postgres import Fence, KeeperSettings, Progress
+from faultlab.contract.postgres import FailoverAgentSettings, Fence, Progress
 from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.events import EventRing
 from faultlab.systems.postgres.messages import Action, Clone, Role, Server
@@ -30,7 +30,7 @@ class Narrator:
     - `DataReplaced`: the member's log did not fit the leader's, so it copies the leader's data.
     """
 
-    def __init__(self, keeper: Keeper, settings: KeeperSettings) -> None:
+    def __init__(self, keeper: Keeper, settings: FailoverAgentSettings) -> None:
         self.events: EventRing[MemberEvent] = EventRing()
         self.incarnation = secrets.token_hex(8)
         self.latest = ""

@@ -14,7 +14,7 @@ import psycopg
 
 from faultlab.contract.group import GroupConfig
 from faultlab.contract.member import EXIT_DATA
-from faultlab.contract.postgres import Fence, KeeperSettings, KeeperStatus
+from faultlab.contract.postgres import FailoverAgentSettings, FailoverAgentStatus, Fence
 from faultlab.runtime import metrics
 from faultlab.runtime.admin import Action, AdminServer
 from faultlab.runtime.errors import ConfigError
@@ -48,7 +48,7 @@ class KeeperMember:
         self._config, self._address, self._listen = config, members[name], listen
         self._kept_file = Path(config.data_dir) / "keeper.json"
         try:
-            settings = msgspec.convert(config.settings or {}, KeeperSettings)
+            settings = msgspec.convert(config.settings or {}, FailoverAgentSettings)
         except msgspec.ValidationError as error:
             raise ConfigError(f"settings: {error}") from error
         self._stored = self._read_kept()
@@ -165,8 +165,8 @@ class KeeperMember:
         except (OSError, msgspec.DecodeError) as error:
             raise _Damaged(f"{self._kept_file}: {error}; delete this member's volume and pod") from error
 
-    def status(self) -> KeeperStatus:
-        return KeeperStatus(
+    def status(self) -> FailoverAgentStatus:
+        return FailoverAgentStatus(
             system="postgres",
             cluster=self._config.cluster,
             member=self._address.name,

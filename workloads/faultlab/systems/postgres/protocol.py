@@ -32,7 +32,7 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
-from faultlab.contract.postgres import Fence, KeeperSettings
+from faultlab.contract.postgres import FailoverAgentSettings, Fence
 from faultlab.systems.postgres.messages import (
     Action,
     Clone,
@@ -84,7 +84,12 @@ class Keeper:
     """
 
     def __init__(
-        self, name: str, members: Sequence[str], settings: KeeperSettings, kept: DurableState, now: float
+        self,
+        name: str,
+        members: Sequence[str],
+        settings: FailoverAgentSettings,
+        kept: DurableState,
+        now: float,
     ) -> None:
         self.name = name
         self.kept = kept

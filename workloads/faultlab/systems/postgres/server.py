@@ -23,7 +23,7 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.postgres import KeeperSettings, Progress
+from faultlab.contract.postgres import FailoverAgentSettings, Progress
 from faultlab.systems.postgres.messages import Action, Clone, Create, Detach, Follow, History, Promote, Server
 
 _OBSERVE: Final = """
@@ -54,7 +54,11 @@ class LocalServer:
     """Observes the server and performs actions. One call at a time; they raise psycopg.Error and OSError."""
 
     def __init__(
-        self, member: PeerAddress, members: Sequence[PeerAddress], data_dir: Path, settings: KeeperSettings
+        self,
+        member: PeerAddress,
+        members: Sequence[PeerAddress],
+        data_dir: Path,
+        settings: FailoverAgentSettings,
     ) -> None:
         self._member = member
         self._members = {peer.name: peer for peer in members}

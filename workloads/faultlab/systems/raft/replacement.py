@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from faultlab.contract.addresses import host_port, url_host
+from faultlab.contract.addresses import format_host_port, url_host
 from faultlab.contract.member import (
     KEY_HEADER,
     MembershipReply,
@@ -173,4 +173,4 @@ class _Cluster:
 
 
 def _place(peer: PeerAddress) -> str:
-    return host_port(peer.host, peer.admin_port)
+    return format_host_port(peer.host, peer.admin_port)

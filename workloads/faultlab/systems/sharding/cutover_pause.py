@@ -60,7 +60,7 @@ class CutoverPause:
         if self._ticks % MAX_TICKS == 0:
             self._resolve_waiting(CLOSED)
 
-    def _resolve_waiting(self, answer: str) -> None:
+    def _resolve_waiting(self, reply: str) -> None:
         waiting, self._waiting = self._waiting, []
         for slot in waiting:
-            slot.resolve(answer, None, None)
+            slot.resolve(reply, None, None)

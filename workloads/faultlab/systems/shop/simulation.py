@@ -16,7 +16,7 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
-from faultlab.checker.books import BOOKS, Audit, Told, mails_once
+from faultlab.checker.books import BOOKS, Audit, ReportedState, check_mails_once
 from faultlab.contract.facts.shop import Resolution
 from faultlab.contract.shop import PRICES, SERVICES, Books, Settings
 from faultlab.runtime.hosted.protocol import Call, Message, Moment, Ready
@@ -67,7 +67,7 @@ class Promises(Observer):
     def configured(self, settings: Any, rules: Mapping[str, str]) -> None:
         del rules
         self._settings: Settings = settings
-        self._told: dict[str, list[Told]] = defaultdict(list)
+        self._told: dict[str, list[ReportedState]] = defaultdict(list)
         self._with_gap: set[str] = set()
         """The members that have finished a message of their log, and not all earlier ones."""
 
@@ -103,10 +103,10 @@ class Promises(Observer):
         command, customer, *arguments = (word.decode() for word in reply.request)
         if command != "ORDERS":
             if reply.result != b"declined":
-                self._told[customer].append(Told(arguments[0], reply.result.decode()))
+                self._told[customer].append(ReportedState(arguments[0], reply.result.decode()))
             return
         states = msgspec.json.decode(reply.result)
-        self._told[customer] += [Told(*order_and_state) for order_and_state in states.items()]
+        self._told[customer] += [ReportedState(*order_and_state) for order_and_state in states.items()]
         if self._settings.wait_for_position and not states.keys() >= set(arguments):
             self.violated(reply.member, f"ownOrdersSeen: {customer} does not see {arguments[0]}")
 
@@ -121,7 +121,7 @@ class Promises(Observer):
         ]
         abandoned = self._abandoned(states)
         audits = _less_stranded_stock(audits, abandoned)
-        for name, rule in {**BOOKS, "mailsOnce": mails_once}.items():
+        for name, rule in {**BOOKS, "mailsOnce": check_mails_once}.items():
             for problem in chain.from_iterable(map(rule, audits)):
                 if name not in _NEED_EVERY_MESSAGE or problem.order not in abandoned:
                     self.violated("", f"{name}: {problem.text}")
@@ -165,7 +165,9 @@ def _less_stranded_stock(audits: Sequence[Audit], abandoned: Set[str]) -> list[A
     for audit in audits:
         for order, row in audit.orders.items():
             if order in abandoned:
-                stranded += row.units * (audit.net(order, "reserved") - audit.net(order, "shipped"))
+                stranded += row.units * (
+                    audit.net_count(order, "reserved") - audit.net_count(order, "shipped")
+                )
     return [
         Audit(
             audit.customer, replace(audit.books, units_taken=audit.books.units_taken - stranded), audit.told

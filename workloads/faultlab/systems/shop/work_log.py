@@ -11,7 +11,7 @@ from faultlab.contract.shop import Order
 from .tasks import TICK_MS
 
 _TICKS_PER_SUMMARY: Final = 1000 // TICK_MS
-_MOST_STEPS: Final = 100
+_MAX_STEPS: Final = 100
 """The limit on the steps in one summary. Further ones are only counted."""
 
 
@@ -32,7 +32,7 @@ class WorkLog:
 
     def step(self, order: Order, result: str) -> None:
         """Notes a local transaction that has been committed or refused."""
-        if len(self._steps) < _MOST_STEPS:
+        if len(self._steps) < _MAX_STEPS:
             self._steps.append(Progress(order.id, order.item, result))
         else:
             self._skipped += 1

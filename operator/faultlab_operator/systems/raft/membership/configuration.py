@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 
 from faultlab.contract.member import ConfigurationStatus, MemberIdentity, RaftStatus
-from faultlab.contract.run import MemberView, who_leads
+from faultlab.contract.run import MemberView, find_leader
 from faultlab_operator.systems.raft.resource import Configuration, ConfigurationMember, RaftCluster
 
 
@@ -19,7 +19,7 @@ def believed_leader(views: Mapping[str, MemberView]) -> RaftStatus | None:
     term.
     """
     statuses = {status.member: status for status in answering(views)}
-    leader = statuses.get(who_leads(views) or "")
+    leader = statuses.get(find_leader(views) or "")
     if leader is None or leader.configuration is None or leader.term < max(map(_term, statuses.values())):
         return None
     return leader

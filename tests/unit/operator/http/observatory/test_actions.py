@@ -12,7 +12,7 @@ import pytest_asyncio
 import yaml
 
 from faultlab.contract.labels import CHAOS
-from faultlab.contract.observatory import TOKEN_HEADER, ActionList, Done, page_token
+from faultlab.contract.observatory import TOKEN_HEADER, ActionList, Done, derive_page_token
 from faultlab.contract.observatory import Lab as Observed
 from faultlab_operator.errors import LeadershipLost, Refused
 from faultlab_operator.faults import FAULTS
@@ -79,7 +79,7 @@ def lab(tmp_path: Path, kube: FakeKube) -> Lab:
 async def page(lab: Lab) -> AsyncIterator[aiohttp.ClientSession]:
     pages = await start(lab.services, lab.store, lambda: None, lambda: KEY)
     async with aiohttp.ClientSession(
-        f"http://127.0.0.1:{pages.port}", headers={TOKEN_HEADER: page_token(KEY)}
+        f"http://127.0.0.1:{pages.port}", headers={TOKEN_HEADER: derive_page_token(KEY)}
     ) as session:
         yield session
     await pages.close()
@@ -123,7 +123,9 @@ async def test_an_edge_is_cut_in_its_direction(page: aiohttp.ClientSession, kube
     }  # fmt: skip
 
 
-@pytest.mark.parametrize("token", ["", "x", page_token("another key"), page_token(KEY)[:-1], "é"])
+@pytest.mark.parametrize(
+    "token", ["", "x", derive_page_token("another key"), derive_page_token(KEY)[:-1], "é"]
+)
 async def test_nothing_is_done_without_the_token(
     page: aiohttp.ClientSession, kube: FakeKube, token: str
 ) -> None:
@@ -145,7 +147,7 @@ async def test_nothing_is_done_for_other_sites_even_with_it(
 async def test_before_the_key_is_known_nothing_can_be_done(lab: Lab) -> None:
     pages = await start(lab.services, lab.store, lambda: None)
     async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}") as page:
-        for token in ("", page_token("")):
+        for token in ("", derive_page_token("")):
             assert (await refusal(page, PAUSE, **{TOKEN_HEADER: token}))[0] == 503
     await pages.close()
 
@@ -220,7 +222,7 @@ async def test_a_scenario_goes_where_the_operator_serves(lab: Lab) -> None:
     lab.services = replace(lab.services, settings=settings)
     lab.cache.put({"kind": "Namespace", "metadata": {"name": "served", "labels": {CHAOS: "enabled"}}})
     pages = await start(lab.services, lab.store, lambda: None, lambda: KEY)
-    headers = {TOKEN_HEADER: page_token(KEY)}
+    headers = {TOKEN_HEADER: derive_page_token(KEY)}
     async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}", headers=headers) as page:
         await done(page, deed="run", scenario="short")
     await pages.close()

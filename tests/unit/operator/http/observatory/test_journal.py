@@ -74,7 +74,7 @@ def test_what_is_older_than_the_hour_stays_as_state_alone() -> None:
 
 
 def test_bytes_are_bounded() -> None:
-    journal = Journal("life", "", most_bytes=10_000)
+    journal = Journal("life", "", max_bytes=10_000)
     for number in range(1000):
         journal.add(system(number, leader="x" * 100), number)
     assert sum(len(entry.frame) for entry in journal._entries) <= 10_000

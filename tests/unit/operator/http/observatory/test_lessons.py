@@ -12,7 +12,7 @@ import pytest
 import pytest_asyncio
 
 from faultlab.contract.labels import CHAOS
-from faultlab.contract.observatory import TOKEN_HEADER, page_token
+from faultlab.contract.observatory import TOKEN_HEADER, derive_page_token
 from faultlab.course import catalogue, play, recordings
 from faultlab.course.experiments import run_experiment
 from faultlab.course.run import Run
@@ -26,7 +26,7 @@ from tests.unit.operator.course.stored_example import LESSON, write_run
 from tests.unit.operator.http.pages_lab import Lab, make_lab, scenario
 
 KEY = "the agents' key, long enough"
-TOKEN = {TOKEN_HEADER: page_token(KEY)}
+TOKEN = {TOKEN_HEADER: derive_page_token(KEY)}
 PATH = f"/v1/course/{LESSON}"
 SCENARIO = "postgres-async-failover"
 

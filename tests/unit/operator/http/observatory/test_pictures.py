@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from faultlab.contract.facts.locks import LateWrite
-from faultlab.contract.lesson import Lesson, Remedy
+from faultlab.contract.lesson import Remedy, Summary
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.observatory import (
     Bundle,
@@ -102,7 +102,7 @@ async def test_no_label_of_any_system_overlaps_or_is_cut_off(chromium: Browser) 
 
 async def test_a_run_says_what_it_is_to_show_and_ends_with_its_lesson_and_picture(chromium: Browser) -> None:
     remedy = Remedy("Fence the old leader", "faultlab run postgres-fenced")
-    lesson = Lesson(
+    lesson = Summary(
         "Two leaders", "shown", "Shown: 68 <b>writes</b> lost.", "The cut did it.", remedies=(remedy,)
     )
     async with serving_example() as lab:
@@ -220,7 +220,7 @@ async def test_an_inconclusive_run_begins_with_its_reason_and_the_labs_end_is_no
 ) -> None:
     async with serving_example() as lab:
         run = [change for change in lab.changes if change["type"] == "run"][-1]
-        lesson = on_the_wire(Lesson("A failover", "unproven", "A new leader took over."))
+        lesson = on_the_wire(Summary("A failover", "unproven", "A new leader took over."))
         run.update(verdict="Inconclusive", reasons=["too few operations"], lesson=lesson)
         lab.changes[0]["world"] = "embedded"
         lab.until_ms = lab.changes[-1]["atMs"]

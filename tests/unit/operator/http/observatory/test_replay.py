@@ -21,7 +21,7 @@ from faultlab.contract.observatory import (
     Tick,
 )
 from faultlab.contract.run import CutEdge, FaultRecord, PhaseRecord, RunEvent
-from faultlab.contract.sharding import LoadPicture
+from faultlab.contract.sharding import LoadSample
 from faultlab.history.events import Event, write_events
 from faultlab_operator.replay.operations import ticks
 from faultlab_operator.replay.playback import replay
@@ -212,7 +212,7 @@ def test_members_that_tell_nothing_were_there_when_the_load_began(directory: Pat
 
 
 def test_the_load_of_a_store_in_shards_is_as_it_reported_it() -> None:
-    picture = LoadPicture({"n-0": 30.0, "n-1": 0.0}, {"shard 1": 30.0}, {"shard 1": "n-0"})
+    picture = LoadSample({"n-0": 30.0, "n-1": 0.0}, {"shard 1": 30.0}, {"shard 1": "n-0"})
     load_seen = member(1, 1, "n-0", "LoadSeen", facts=picture.as_json(), weight="checkpoint")
     spread = SYSTEMS["ShardedStore"].replay_view("id", 5, load_seen)
     assert isinstance(spread, Spread)

@@ -12,7 +12,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 
-from faultlab.contract.lesson import Figure, Lesson
+from faultlab.contract.lesson import Figure, Summary
 from faultlab.contract.member import MemberEvent
 from faultlab.contract.observatory import Change, Fault, Gone, Lab, Mark, Run, System, Tick, Tile
 from faultlab.contract.run import CheckRecord, OperationCounts, VerdictDocument
@@ -189,7 +189,7 @@ async def test_a_run_and_its_load_are_reported(page: aiohttp.ClientSession, lab:
 
 async def test_a_finished_run_gets_the_lesson_of_its_verdict(page: aiohttp.ClientSession, lab: Room) -> None:
     lost = Figure("writesLost", "Writes lost", 1068, harm=True)
-    lesson = Lesson("A title", "shown", "Shown, as intended: writes were lost.", figures=(lost,))
+    lesson = Summary("A title", "shown", "Shown, as intended: writes were lost.", figures=(lost,))
     occurred = CheckRecord("anomaly lostWrites", "pass", 1, 0.0, check="writesKept", anomaly="lostWrites")
     checks = (occurred, msgspec.structs.replace(occurred, prevented_by="replication=quorum"))
     verdict = VerdictDocument(

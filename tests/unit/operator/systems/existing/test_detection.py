@@ -9,7 +9,7 @@ import pytest
 from aiohttp import test_utils, web
 
 from faultlab.contract.member import MemberStatus
-from faultlab.contract.run import MemberView, who_leads
+from faultlab.contract.run import MemberView, find_leader
 from faultlab_embedded.world.credentials import make_certificates
 from faultlab_operator.systems.existing import etcd, redis
 from faultlab_operator.systems.existing.poller import StatusPoller
@@ -112,7 +112,7 @@ async def agreed(
     async with asyncio.timeout(MAX_WAIT_S):
         while True:
             found = {name: await asked.fetch_status(name, at) for name, at in addresses.items()}
-            leads = who_leads({name: MemberView(name, True, status) for name, status in found.items()})
+            leads = find_leader({name: MemberView(name, True, status) for name, status in found.items()})
             if all(status.ready for status in found.values()) and leads and leads == (leader or leads):
                 return found
             await asyncio.sleep(0.02)

@@ -12,7 +12,7 @@ import pytest
 
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects import DIALECTS
+from faultlab.load.dialects import DRIVERS
 from faultlab.load.dialects.contract import Misconfigured, Unanswered
 from faultlab_embedded.world.credentials import Certificates, make_certificates
 from faultlab_operator.systems.existing.poller import StatusPoller
@@ -77,7 +77,7 @@ async def write_and_read(speaks: str, port: int, ca_file: Path, name: str | None
     config = LoadConfig("load", (member,), ca_file=str(ca_file), server_name=name)
 
     def work() -> Any:
-        connection = DIALECTS[speaks].connect(config, None)(member, 10)
+        connection = DRIVERS[speaks].connect(config, None)(member, 10)
         try:
             connection.request(("SET", "k", "v" * 40_000), 10)  # Several TLS records.
             return connection.request(("GET", "k"), 10).value
@@ -118,7 +118,7 @@ async def test_a_server_without_tls_or_that_wants_a_client_certificate_is_named(
     await stores.redis(HERE, port)
     assert await refusal(http, "redis", port, certificates.ca) == "NoTLS"
     member = PeerAddress(POD.name, HERE, client_port=port)
-    connect = DIALECTS["redis"].connect(LoadConfig("load", (member,), ca_file=str(tmp_path / "ca.crt")), None)
+    connect = DRIVERS["redis"].connect(LoadConfig("load", (member,), ca_file=str(tmp_path / "ca.crt")), None)
     with pytest.raises(Unanswered, match="does not answer in TLS"):
         await asyncio.to_thread(connect, member, 0.3)
 

@@ -7,7 +7,13 @@ import msgspec
 import pytest
 
 from faultlab.contract.facts.stores import DataReplaced, Fencing
-from faultlab.contract.postgres import UNREPLICATED, Fence, KeeperSettings, KeeperStatus, Progress
+from faultlab.contract.postgres import (
+    UNREPLICATED,
+    FailoverAgentSettings,
+    FailoverAgentStatus,
+    Fence,
+    Progress,
+)
 from faultlab.contract.run import MemberView, RunEvent
 from faultlab.history.operations import Operation
 from faultlab.systems.postgres.events import Narrator
@@ -64,7 +70,7 @@ def test_server_and_keeper_agree_on_what_a_commit_waits_for(replicas, replicatio
     spec = store(replicas=replicas, replication=replication).spec
     method, _, members = server_settings(spec, "demo")["synchronous_standby_names"].partition(" (")
     assert (method, members.count("demo-db-")) == (waits_for, replicas if waits_for else 0)
-    assert msgspec.convert(plan(spec).settings, KeeperSettings).acks == int(waits_for[-1:] or 0)
+    assert msgspec.convert(plan(spec).settings, FailoverAgentSettings).acks == int(waits_for[-1:] or 0)
 
 
 def test_the_server_is_the_container_that_faults_hit_and_shares_its_user_with_the_keeper():
@@ -89,7 +95,7 @@ async def test_fencing_is_confirmed_once_the_pod_is_gone_and_spares_its_successo
     reconciler._confirm = AsyncMock()
     fence, key = Fence(2, ("demo-db-0", "stranger")), Key("ReplicatedStore", "lab", "demo")
     pods["stranger"] = {"metadata": {"uid": "other"}}
-    status = KeeperStatus(system="postgres", cluster="demo", member="demo-db-1", fence=fence)
+    status = FailoverAgentStatus(system="postgres", cluster="demo", member="demo-db-1", fence=fence)
     views = {
         "demo-db-0": MemberView(name="demo-db-0", reachable=False),
         "demo-db-1": MemberView(name="demo-db-1", reachable=True, status=status),
@@ -219,7 +225,9 @@ def test_fencing_and_copying_are_told_from_facts():
 
 
 def test_a_keeper_reports_its_progress_for_the_picture_when_it_changes_and_at_most_twice_a_second():
-    narrator = Narrator(Keeper("a", ["a"], KeeperSettings(), DurableState(), 0), KeeperSettings())
+    narrator = Narrator(
+        Keeper("a", ["a"], FailoverAgentSettings(), DurableState(), 0), FailoverAgentSettings()
+    )
     for now, writes in [(1.0, 1), (1.1, 2), (1.6, 3), (9.0, 3)]:
         narrator.show(now, Progress(writes, "1/a"))
     reports = [replica_counts(event.facts) for event in narrator.events if event.type == "ReplicaState"]

@@ -9,7 +9,7 @@ import pytest
 
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import RunEvent
-from faultlab.contract.sharding import Handover, LoadPicture
+from faultlab.contract.sharding import Handover, LoadSample
 from faultlab.history.operations import Operation
 from faultlab_operator.judge.declared import NUMBERS, declaration
 from faultlab_operator.judge.expectations import _number_at_most
@@ -106,7 +106,7 @@ def test_who_leads_on_and_never_gives_a_place_still_owns_it() -> None:
     )
     assert owners(*taken) == (2, None), "it may have died just then"
     assert owners(*taken, make_event("HotSpotGone", 6))[1]
-    seen = msgspec.json.encode(LoadPicture({"demo-1": 5.0}, {}, {})).decode()
+    seen = msgspec.json.encode(LoadSample({"demo-1": 5.0}, {}, {})).decode()
     pictures = [
         msgspec.structs.replace(make_event("LoadSeen", at, detail=seen), subject="demo-0", incarnation="b")
         for at in (6, 7, 8, 9)
@@ -178,7 +178,7 @@ def loaded(loads: Sequence[Sequence[float]], *decisions: tuple[float, str, str])
                 "",
                 time_ns=second * S,
                 detail=msgspec.json.encode(
-                    LoadPicture(
+                    LoadSample(
                         {f"demo-{index}": load for index, load in enumerate(each)},
                         {f"shard {index + 1}": load for index, load in enumerate(each)},
                         {f"shard {index + 1}": f"demo-{index}" for index in range(len(each))},

@@ -5,7 +5,7 @@ from typing import NamedTuple
 import msgspec
 import pytest
 
-from faultlab.contract.facts.shop import Doubt, LateRow, ModelCheckpoint, Resolution, SagaAction
+from faultlab.contract.facts.shop import InDoubt, LateRow, ModelCheckpoint, Resolution, SagaAction
 from faultlab.contract.run import RunEvent
 from faultlab.contract.shop import PRICES, UNDONE_BY, Books, Entry, OrderRow
 from faultlab.history.operations import Operation
@@ -250,9 +250,9 @@ def test_blocking_is_dated_by_the_doubt_and_told_apart_from_other_failures():
         *aborted,
         faults=[(2, 13, "shop-coordinator-0"), (6, 8, "shop-inventory-db-0")],
         events=[
-            event("InDoubt", 0.2, Doubt("p-slow", ("accounts",))),
+            event("InDoubt", 0.2, InDoubt("p-slow", ("accounts",))),
             event("DoubtResolved", 1.9, Resolution("p-slow", committed=True)),
-            event("InDoubt", 3, Doubt("p-o1", ("stock",))),
+            event("InDoubt", 3, InDoubt("p-o1", ("stock",))),
             event("DoubtResolved", 13.5, Resolution("p-o1", committed=False)),
         ],
         expect=[{"anomaly": "blocked"}],

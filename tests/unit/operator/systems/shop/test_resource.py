@@ -5,7 +5,7 @@ import pytest
 
 from faultlab.contract.group import GroupConfig
 from faultlab.contract.load import Keys, Mix
-from faultlab.load.mixture import Mixture
+from faultlab.load.mixture import WorkloadMix
 from faultlab.load.workloads.contract import Keyspace
 from faultlab.load.workloads.customers import Customers
 from faultlab.runtime.hosted.settings import check_config
@@ -70,7 +70,7 @@ class Replying:
 
 @pytest.mark.parametrize(("hot_items", "ordered"), [(None, 9), (9, 9), (2, 2)])
 def test_customers_order_only_the_hot_items(hot_items, ordered):
-    mixture = Mixture(Mix(read=0, write=0, order=1), Keys(hot_items=hot_items), seed=1, worker=0)
+    mixture = WorkloadMix(Mix(read=0, write=0, order=1), Keys(hot_items=hot_items), seed=1, worker=0)
     assert len({mixture.draw().value["item"] for _ in range(200)}) == ordered
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from faultlab.checker.consistency import CONSISTENCY_MODELS, ConsistencyResult, check_events, sequential
 from faultlab.history import Event, Operation
-from faultlab.history.synthetic import Workload, generate, string
+from faultlab.history.synthetic import Workload, apply_to_string, generate
 
 from tests.support.budget import seeds
 from tests.unit.workloads.checker.consistency.notation import events_of
@@ -79,7 +79,7 @@ def by_graph(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_the_search_for_a_sequential_order_needs_no_help_from_times(
     transactional: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(sequential, "_times_give_order", lambda _: False)
+    monkeypatch.setattr(sequential, "_has_order_suggested_by_times", lambda _: False)
     test_the_verdict_is_the_oracles("sequential", transactional)
 
 
@@ -91,7 +91,7 @@ def test_a_linearizable_history_is_sequential_without_a_search(
     monkeypatch.delattr(sequential, "find_order")
     workload = Workload(300, processes=8, keys=3, info=0.1)
     if lists:
-        workload = replace(workload, apply=string, weights={"get": 1, "append": 1})
+        workload = replace(workload, apply=apply_to_string, weights={"get": 1, "append": 1})
     for seed in seeds(20):
         assert check_events(generate(workload, seed), "sequential").result == "valid", seed
 

@@ -12,7 +12,7 @@ from faultlab.checker.consistency import check_consistency
 from faultlab.checker.consistency.direct import prove_sequential
 from faultlab.checker.consistency.result import Budget
 from faultlab.history import Event, HistoryError, Operation, pair_events
-from faultlab.history.synthetic import Workload, generate, string
+from faultlab.history.synthetic import Workload, apply_to_string, generate
 
 pytestmark = pytest.mark.slow
 
@@ -39,7 +39,7 @@ def linearizable(seed: int, kind: str, count: int) -> list[Operation]:
         rng.randint(1, 3),
         info=rng.choice((0, 0.3)),
         weights={"read": 1, "write": 1, "cas": 1} if kind == "registers" else {"get": 1, "append": 1},
-        apply=Workload.apply if kind == "registers" else string,
+        apply=Workload.apply if kind == "registers" else apply_to_string,
     )
     events = generate(workload, seed)
     for event in events if kind == "lists" else ():

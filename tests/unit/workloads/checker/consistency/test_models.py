@@ -6,7 +6,7 @@ import pytest
 
 from faultlab.checker.consistency import CONSISTENCY_MODELS, check_consistency, check_events
 from faultlab.history import Event, HistoryError, pair_events
-from faultlab.history.synthetic import Workload, generate, string
+from faultlab.history.synthetic import Workload, apply_to_string, generate
 
 from tests.unit.workloads.checker.consistency.notation import parse
 from tests.unit.workloads.checker.consistency.oracle import GUARANTEES
@@ -159,7 +159,7 @@ def test_versions_reveal_what_a_register_hides() -> None:
 
 @pytest.mark.parametrize("model", ORDERED)
 def test_linearizable_histories_satisfy_every_model(model: str) -> None:
-    lists = Workload(400, apply=string, weights={"get": 1, "append": 1}, info=0.05)
+    lists = Workload(400, apply=apply_to_string, weights={"get": 1, "append": 1}, info=0.05)
     for workload in (Workload(400, info=0.05), lists):
         assert check_events(generate(workload, 1), model).result == "valid"
 

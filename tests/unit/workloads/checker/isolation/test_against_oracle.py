@@ -21,7 +21,7 @@ def test_verdicts_are_exact_and_proofs_are_cycles(f: str, unique: bool) -> None:
     for seed in SEEDS:
         operations = random_history(seed, f, unique=unique)
         expected = {level: "valid" if meets(operations, level) else "invalid" for level in LEVELS}
-        found = check_isolation(operations, "serializable", survey=True)
+        found = check_isolation(operations, "serializable", all_levels=True)
         assert found.levels == expected, f"seed {seed}"
         assert {level: check_isolation(operations, level).result for level in LEVELS} == expected, seed
         untimed = [msgspec.structs.replace(each, start=0, end=0) for each in operations]

@@ -11,7 +11,7 @@ from faultlab.checker.cli import run
 from faultlab.checker.consistency.check import check_consistency
 from faultlab.checker.isolation import check_isolation, command
 from faultlab.checker.isolation.command import check_file
-from faultlab.checker.isolation.reading import read_regular
+from faultlab.checker.isolation.reading import read_regular_file
 from faultlab.history import Event, HistoryReader, limits, pair_events, write_events
 
 from tests.unit.workloads.checker.isolation.oracle import random_history
@@ -66,8 +66,8 @@ def test_all_agrees_with_each_checker_and_the_fast_reader_with_the_general_one(
             events.append(Event(op.process, "invoke", "txn", None, op.value, start, session=op.session))
             events.append(Event(op.process, op.outcome, "txn", None, op.result or op.value, end))
         write_events(path, events)
-        assert read_regular(path) is not None
-        expected = check_isolation(pair_events(events), "serializable", survey=True).levels
+        assert read_regular_file(path) is not None
+        expected = check_isolation(pair_events(events), "serializable", all_levels=True).levels
         found = check_file(path, HistoryReader(path), "mixed", "all", 60).levels
         assert {name: found[name] for name in expected} == expected, f"seed {seed}"
         for name in ("readCommitted", "readAtomic", "causal"):
@@ -193,7 +193,9 @@ def test_a_history_beyond_the_limit_is_refused_in_one_line(
         json.dumps(events, indent=1) if form == "array" else separator.join(map(json.dumps, events))
     )
     if form == "lines" and code:
-        monkeypatch.delattr(command, "read_regular")  # Such a file is refused before it fills the memory.
+        monkeypatch.delattr(
+            command, "read_regular_file"
+        )  # Such a file is refused before it fills the memory.
     assert run(path, None, None, False, io.StringIO(), consistency=level) == code
     errors = capsys.readouterr().err.splitlines()
     assert [line.endswith("for up to 10 events") for line in errors] == ([True] if code else [])
@@ -215,7 +217,7 @@ def test_a_lack_of_memory_is_one_line(
     def exhaust(_: Path) -> None:
         raise MemoryError
 
-    monkeypatch.setattr(command, "read_regular", exhaust)
+    monkeypatch.setattr(command, "read_regular_file", exhaust)
     assert run(tmp_path / "history.json", None, None, False, io.StringIO(), consistency="serializable") == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert "not enough memory" in line

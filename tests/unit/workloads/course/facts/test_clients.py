@@ -7,7 +7,7 @@ import pytest
 from faultlab.course.facts.clients import client_facts, consistency_facts, write_rate
 from faultlab.course.facts.consensus import counter_facts, foreign_facts
 from faultlab.history.events import Event
-from faultlab.history.operations import UNEQUAL, Operation, pair_events
+from faultlab.history.operations import CAS_MISMATCH, Operation, pair_events
 
 MS = 1_000_000
 
@@ -28,7 +28,7 @@ def test_operations_are_counted_and_timed_before_and_during_the_fault() -> None:
         ("write", "a", 0, 10),
         ("write", "b", 1100, 1200, "info"),
         ("write", "c", 1500, 1540),
-        ("cas", ["z", "y"], 1600, 1640, "fail", UNEQUAL),
+        ("cas", ["z", "y"], 1600, 1640, "fail", CAS_MISMATCH),
         ("write", "d", 2100, 2110, "fail"),
         ("write", "still open", 2200, None),
     )

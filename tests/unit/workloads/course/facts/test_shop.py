@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab.contract.facts.shop import Doubt, Resolution
+from faultlab.contract.facts.shop import InDoubt, Resolution
 from faultlab.course import catalogue
 from faultlab.course.experiments import run_experiment
 from faultlab.course.facts.shop import ModelState, Report, replay_facts, report_facts, request_facts
@@ -51,7 +51,7 @@ def test_the_saga_is_compared_by_its_final_answer():
 
 
 def doubt(order, began_s, *endings):
-    reports = [Report(began_s * S, "InDoubt", Doubt(order, ()))]
+    reports = [Report(began_s * S, "InDoubt", InDoubt(order, ()))]
     return reports + [
         Report(at_s * S, "DoubtResolved", Resolution(order, commit)) for at_s, commit in endings
     ]

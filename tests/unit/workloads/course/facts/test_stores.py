@@ -3,7 +3,7 @@
 from typing import Any
 
 from faultlab.contract.clocks import Stamp
-from faultlab.contract.facts.sharding import LoadPicture
+from faultlab.contract.facts.sharding import LoadSample
 from faultlab.contract.facts.stores import Repairs
 from faultlab.course.facts import stores
 from faultlab.history.operations import Operation, Outcome
@@ -59,9 +59,9 @@ def test_a_broken_lamport_clock_is_noticed() -> None:
 
 
 def test_the_busiest_node_is_found_over_all_pictures() -> None:
-    pictures = [LoadPicture({"a": 6, "b": 0}, {}, {}), LoadPicture({"a": 0, "b": 2}, {}, {})]
+    pictures = [LoadSample({"a": 6, "b": 0}, {}, {}), LoadSample({"a": 0, "b": 2}, {}, {})]
     assert stores.load_facts(pictures) == {"busiest_share": 75, "even_share": 50}
-    assert stores.load_facts([LoadPicture({"a": 0}, {}, {})]) == {}
+    assert stores.load_facts([LoadSample({"a": 0}, {}, {})]) == {}
 
 
 def test_moved_keys_are_compared_with_modulo() -> None:

@@ -10,7 +10,7 @@ import hiredis
 import pytest
 
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.byzantine import AllMembers
+from faultlab.load.dialects.byzantine import BroadcastConnection
 from faultlab.load.dialects.contract import Indefinite, NotSent, Reply
 
 from tests.support.platforms import needs_linux
@@ -23,13 +23,13 @@ class Connection:
     def __init__(self, answer: Any, over: Event) -> None:
         if answer is DOWN:
             raise NotSent("refused")
-        self._answer, self._over = answer, over
+        self._read_response, self._over = answer, over
 
     def request(self, _command: tuple[str, ...], timeout_s: float) -> Reply:
-        if self._answer is SILENT:
+        if self._read_response is SILENT:
             self._over.wait(timeout_s)
             raise Indefinite("timeout")
-        return Reply(self._answer)
+        return Reply(self._read_response)
 
     def close(self) -> None:
         pass
@@ -44,7 +44,7 @@ def over() -> Iterator[Event]:
 
 def ask(answers: list[Any], over: Event) -> Any:
     members = [PeerAddress(str(number), "127.0.0.1") for number in range(len(answers))]
-    client = AllMembers(members, lambda member, _: Connection(answers[int(member.name)], over))
+    client = BroadcastConnection(members, lambda member, _: Connection(answers[int(member.name)], over))
     return client.request(("CHOSEN",), 3600).value
 
 
@@ -72,7 +72,7 @@ def test_otherwise_the_outcome_is_unknown(answers: list[Any], over: Event) -> No
 def test_a_silent_member_blocks_nobody_when_gevent_patches_after_the_import() -> None:
     """That is the order in a load pod."""
     program = """
-from faultlab.load.dialects.byzantine import AllMembers, Reply
+from faultlab.load.dialects.byzantine import BroadcastConnection, Reply
 from gevent import monkey, sleep
 monkey.patch_all()
 class Connection:
@@ -80,7 +80,7 @@ class Connection:
     def request(self, _command, timeout_s):
         sleep(timeout_s if self.silent else 0)
         return Reply(b"tea")
-client = AllMembers(range(4), Connection)
+client = BroadcastConnection(range(4), Connection)
 assert [client.request(("CHOSEN",), 600).value for _ in range(3)] == [b"tea"] * 3
 """
     subprocess.run([sys.executable, "-c", program], check=True, timeout=30)

@@ -14,7 +14,7 @@ import pytest
 from faultlab.checker import check
 from faultlab.contract.load import Mix
 from faultlab.load.dialects.contract import Misconfigured, NotSent, Unanswered
-from faultlab.load.dialects.etcd import DEFINITE, Connection, LoggedIn
+from faultlab.load.dialects.etcd import DEFINITE, EtcdConnection, SharedLogin
 from faultlab.load.login import Login
 
 from tests.unit.workloads.load.fake_member import serving
@@ -198,8 +198,8 @@ def test_a_login_is_shared_and_made_anew_when_the_member_has_forgotten_it(tmp_pa
 
 
 def test_a_real_etcd_admits_known_users_and_explains_refusals(tmp_path: Path) -> None:
-    def connect(port: int, login: Login | None) -> Connection:
-        return Connection(members(port)[0], 5, LoggedIn(login), False)
+    def connect(port: int, login: Login | None) -> EtcdConnection:
+        return EtcdConnection(members(port)[0], 5, SharedLogin(login), False)
 
     with etcd(tmp_path, "--bcrypt-cost", "4") as port:
         connect(port, Login("root", "not asked for yet"))
@@ -220,7 +220,7 @@ def test_a_real_etcd_admits_known_users_and_explains_refusals(tmp_path: Path) ->
 
 def test_what_is_no_etcd_is_reported_with_what_to_write() -> None:
     def connect(port: int) -> None:
-        Connection(members(port)[0], 1, LoggedIn(None), False)
+        EtcdConnection(members(port)[0], 1, SharedLogin(None), False)
 
     with gateway(lambda *_: (200, HEADER)) as server:
         connect(server.port)
@@ -234,13 +234,13 @@ def test_what_is_no_etcd_is_reported_with_what_to_write() -> None:
 @pytest.mark.parametrize("login", [None, Login("root", "secret")])
 def test_an_etcd_without_its_gateway_is_refused_with_the_flag_to_set(login: Login | None) -> None:
     with gateway(lambda *_: (404, {})) as server, pytest.raises(Misconfigured, match="--enable-grpc-gateway"):
-        Connection(members(server.port)[0], 30, LoggedIn(login), False)
+        EtcdConnection(members(server.port)[0], 30, SharedLogin(login), False)
 
 
 def test_values_are_the_bytes_that_they_were(tmp_path: Path) -> None:
     odd = "\udcff\x00é\r\n"
     with etcd(tmp_path) as port:
-        way = Connection(members(port)[0], 5, LoggedIn(None), False)
+        way = EtcdConnection(members(port)[0], 5, SharedLogin(None), False)
         assert way.request(("GET", odd), 5).value is None
         way.request(("SET", odd, odd), 5)
         assert way.request(("GET", odd), 5).value == odd.encode("utf-8", "surrogateescape")

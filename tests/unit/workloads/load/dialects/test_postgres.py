@@ -28,9 +28,9 @@ from faultlab.contract.load import (
 )
 from faultlab.contract.member import PeerAddress
 from faultlab.history.operations import pair_events
-from faultlab.load.dialects import addresses, problem_of
-from faultlab.load.dialects.contract import Connected, Indefinite, Misconfigured, NotSent
-from faultlab.load.dialects.postgres import DIALECT, TABLE, UNREPLICATED
+from faultlab.load.dialects import addresses, find_config_problem
+from faultlab.load.dialects.contract import Indefinite, MemberConnection, Misconfigured, NotSent
+from faultlab.load.dialects.postgres import DRIVER, TABLE, UNREPLICATED
 from faultlab.load.login import Login
 from faultlab.load.workloads import list_transactions
 
@@ -55,8 +55,8 @@ class Cluster(NamedTuple):
             "load", (self.primary, self.replica), operation_timeout_ms=LONG_S * 1000, **settings
         )
 
-    def connect(self, login: Login | None = None, **settings: Any) -> Connected:
-        return DIALECT.connect(self.config(**settings), login)(self.primary, LONG_S)
+    def connect(self, login: Login | None = None, **settings: Any) -> MemberConnection:
+        return DRIVER.connect(self.config(**settings), login)(self.primary, LONG_S)
 
 
 def sql(member: PeerAddress, statement: str) -> Any:
@@ -154,12 +154,12 @@ def test_operations_answer_as_the_workloads_expect(cluster: Cluster) -> None:
 def test_a_replica_refuses_definitely_and_its_clients_go_to_the_primary(cluster: Cluster) -> None:
     cluster.connect().close()
     wait_for_server(lambda: sql(cluster.replica, "SELECT to_regclass('faultlab_load')"))
-    connect = DIALECT.connect(cluster.config(), None)
+    connect = DRIVER.connect(cluster.config(), None)
     connection = connect(cluster.replica, LONG_S)
     assert str(connection.request(("SET", "k", "v"), LONG_S).value).startswith("cannot execute INSERT")
     assert str(connection.request(("GET", "k"), LONG_S).value).startswith("READONLY")
     connection.close()
-    guide = DIALECT.guide(cluster.config(), connect)
+    guide = DRIVER.guide(cluster.config(), connect)
     assert guide.target(cluster.replica) is cluster.primary
     guide.close()
 
@@ -228,11 +228,11 @@ def test_the_load_runs_under_gevent(cluster: Cluster, tmp_path: Path) -> None:
     assert {(event["type"], event["member"]) for event in completions} == {("ok", "primary")}
 
 
-def _transacting(cluster: Cluster, **settings: Any) -> Connected:
+def _transacting(cluster: Cluster, **settings: Any) -> MemberConnection:
     return cluster.connect(transactions=TransactionSettings(**settings))
 
 
-def _send(connection: Connected, *commands: str) -> Any:
+def _send(connection: MemberConnection, *commands: str) -> Any:
     """Returns the last reply."""
     return [connection.request(tuple(command.split()), LONG_S).value for command in commands][-1]
 
@@ -500,5 +500,5 @@ def test_serializable_transactions_of_each_pattern_fit_one_order_and_are_read_ag
 )
 def test_transactions_that_cannot_run_are_refused(settings: dict[str, Any], advice: str) -> None:
     usable = {"speaks": "postgres", "mix": Mix(write=0, txn=1), "transactions": TransactionSettings()}
-    assert problem_of(LoadConfig("load", (), **usable)) is None
-    assert advice in str(problem_of(LoadConfig("load", (), **usable | settings)))
+    assert find_config_problem(LoadConfig("load", (), **usable)) is None
+    assert advice in str(find_config_problem(LoadConfig("load", (), **usable | settings)))

@@ -13,7 +13,7 @@ from faultlab.contract.load import Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects import addresses
 from faultlab.load.dialects.contract import NotSent
-from faultlab.load.dialects.redis import AT_A_REPLICA, POLL_EVERY_S, Connection, member_named
+from faultlab.load.dialects.redis import POLL_EVERY_S, REPLICA_ERROR, RedisConnection, find_member
 from faultlab.load.login import Login
 
 from tests.support.polling import wait_until
@@ -26,7 +26,7 @@ HELLO = b"*4\r\n$4\r\nmode\r\n$%d\r\n%b\r\n$4\r\nrole\r\n$6\r\nmaster\r\n"
 
 
 def _ask(port: int, *command: str) -> object:
-    connection = Connection(members(port)[0], 2)
+    connection = RedisConnection(members(port)[0], 2)
     try:
         return connection.request(command, 2).value
     finally:
@@ -106,7 +106,7 @@ def test_a_replica_without_a_primary_answers_no_operation_even_if_it_is_writable
     ):
         load = Load(tmp_path, members(replica), speaks="redis", mix=EVERYTHING)
         load.each(60)
-        assert {event.error for event in load.events() if event.type != "invoke"} == {AT_A_REPLICA}
+        assert {event.error for event in load.events() if event.type != "invoke"} == {REPLICA_ERROR}
         assert _ask(replica, "DBSIZE") == 0
 
 
@@ -114,28 +114,28 @@ def test_an_open_connection_notices_a_demotion_and_a_promotion(tmp_path: Path) -
     with (
         redis(tmp_path) as port,
         redis(tmp_path) as other,
-        closing(Connection(members(port)[0], 2)) as connection,
+        closing(RedisConnection(members(port)[0], 2)) as connection,
     ):
         assert connection.request(("GET", "k"), 2).value is None
         _ask(port, "REPLICAOF", "127.0.0.1", str(other))
-        assert str(connection.request(("GET", "k"), 2).value) == AT_A_REPLICA
+        assert str(connection.request(("GET", "k"), 2).value) == REPLICA_ERROR
         _ask(port, "REPLICAOF", "NO", "ONE")
         assert connection.request(("SET", "k", "v"), 2).value == b"OK"
 
 
 def test_a_primary_is_one_of_the_loads_members_or_nobody() -> None:
     one, other = PeerAddress("m-0", "localhost", 6379), PeerAddress("m-1", "localhost", 6380)
-    assert member_named("localhost", 6380, (one, other)) is other
-    assert member_named("127.0.0.1", 6380, (one, other)) is other
-    assert member_named("127.0.0.1", 6381, (one, other)) is None
-    assert member_named("127.0.0.2", 6380, (one, other)) is None
+    assert find_member("localhost", 6380, (one, other)) is other
+    assert find_member("127.0.0.1", 6380, (one, other)) is other
+    assert find_member("127.0.0.1", 6381, (one, other)) is None
+    assert find_member("127.0.0.2", 6380, (one, other)) is None
 
 
 def test_members_that_exchanged_their_addresses_are_known_by_the_new_ones() -> None:
     pods = tuple(PeerAddress(f"m-{i}", f"127.0.0.{i}", client_port=6379) for i in (1, 2, 3))
     addresses.update(pods, {"m-1": "127.0.0.2", "m-2": "127.0.0.1", "m-3": None})
     try:
-        assert [member_named(pod.host, 6379, pods) for pod in pods] == [pods[1], pods[0], None]
+        assert [find_member(pod.host, 6379, pods) for pod in pods] == [pods[1], pods[0], None]
     finally:
         addresses.update((), {})
 
@@ -197,8 +197,8 @@ def test_a_server_that_is_not_the_expected_redis_ends_the_load_at_once(
 def test_a_password_is_given_and_a_wrong_one_is_named(tmp_path: Path) -> None:
     with redis(tmp_path, "--requirepass", "secret") as port:
         (member,) = members(port)
-        assert Connection(member, 2, Login("", "secret")).request(("GET", "k"), 2).value is None
+        assert RedisConnection(member, 2, Login("", "secret")).request(("GET", "k"), 2).value is None
         with pytest.raises(NotSent, match="correct username and password"):
-            Connection(member, 2, Login("default", "guess"))
+            RedisConnection(member, 2, Login("default", "guess"))
         with pytest.raises(NotSent, match="name a Secret"):
-            Connection(member, 2)
+            RedisConnection(member, 2)

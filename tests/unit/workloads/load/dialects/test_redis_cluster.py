@@ -12,7 +12,7 @@ from faultlab.checker import check
 from faultlab.contract.load import Keys, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects.contract import Misconfigured, NotSent
-from faultlab.load.dialects.redis_cluster import Connection, SlotMap, slot_of
+from faultlab.load.dialects.redis_cluster import ClusterConnection, SlotMap, slot_of
 from faultlab.load.dialects.resp import RespConnection
 
 from tests.support.free_ports import free_ports
@@ -66,12 +66,15 @@ def test_redirects_are_followed_among_the_members_only(nodes: Nodes) -> None:
     (low, high), key = nodes, "{b}moving"
     slot = slot_of(key)
     ids = [ask(node, "CLUSTER", "MYID").decode() for node in nodes]
-    with closing(Connection(high, 5, nodes)) as wrong, closing(Connection(high, 5, (high,))) as alone:
+    with (
+        closing(ClusterConnection(high, 5, nodes)) as wrong,
+        closing(ClusterConnection(high, 5, (high,))) as alone,
+    ):
         assert str(wrong.request(("GET", key), 5).value) == f"MOVED {slot} {low.host}:{low.client_port}"
         assert "which is not a member" in str(alone.request(("GET", key), 5).value)
     assert ask(high, "CLUSTER", "SETSLOT", slot, "IMPORTING", ids[0]) == b"OK"
     assert ask(low, "CLUSTER", "SETSLOT", slot, "MIGRATING", ids[1]) == b"OK"
-    with closing(Connection(low, 5, nodes)) as source:
+    with closing(ClusterConnection(low, 5, nodes)) as source:
         written, read = source.request(("SET", key, "v"), 5), source.request(("GET", key), 5)
     assert (written.value, written.answered_by, read.value) == (b"OK", high, b"v")
     assert [ask(node, "CLUSTER", "COUNTKEYSINSLOT", slot) for node in nodes] == [0, 1]
@@ -81,10 +84,10 @@ def test_a_client_whose_home_is_down_takes_the_map_from_another_member(nodes: No
     low, high = nodes
     now = 0.0
 
-    def connect(member: PeerAddress, _timeout_s: float) -> Connection:
+    def connect(member: PeerAddress, _timeout_s: float) -> ClusterConnection:
         if member is low:
             raise NotSent("down")
-        return Connection(member, 5, nodes)
+        return ClusterConnection(member, 5, nodes)
 
     with closing(SlotMap(nodes, connect, 5, lambda: now)) as slots:
         assert slots.owner("a", slots.target(low)) is low, "without a map, home redirects"
@@ -94,4 +97,4 @@ def test_a_client_whose_home_is_down_takes_the_map_from_another_member(nodes: No
 
 def test_a_plain_redis_is_no_cluster(tmp_path: Path) -> None:
     with redis(tmp_path) as port, pytest.raises(Misconfigured, match="belongs to no Redis Cluster"):
-        Connection(members(port)[0], 5, members(port))
+        ClusterConnection(members(port)[0], 5, members(port))

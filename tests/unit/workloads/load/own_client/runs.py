@@ -13,7 +13,7 @@ from faultlab.contract.load import Keys, LoadConfig, Locustfile, OwnClient
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord, PhaseRecord, VerdictDocument
-from faultlab.load.final_read import one_by_one
+from faultlab.load.final_read import run_sequentially
 from faultlab.load.own_client.worker import WAIT_S, OwnClientWorker
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, write_record
@@ -89,7 +89,7 @@ def worker_for(
         )
         clock = Clock()
         worker = OwnClientWorker(
-            config, number=0, workers=1, start_ns=0, sleep=clock.sleep, clock=clock, together=one_by_one
+            config, number=0, workers=1, start_ns=0, sleep=clock.sleep, clock=clock, together=run_sequentially
         )
         try:
             yield worker

@@ -6,7 +6,7 @@ import pytest
 
 from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects.contract import Indefinite, Reply
-from faultlab.load.own_client.leaders import Leaders
+from faultlab.load.own_client.leaders import LeaderViews
 
 MEMBER = PeerAddress("store-0", "127.0.0.1", client_port=4222)
 
@@ -15,6 +15,6 @@ MEMBER = PeerAddress("store-0", "127.0.0.1", client_port=4222)
 def test_an_answer_outlasts_a_failed_call_but_not_a_crash(is_down: bool, views: dict[str, str]) -> None:
     connection = Mock(**{"request.side_effect": [Reply("store-0"), Indefinite("connection closed")]})
     pauses: list[float] = []
-    leaders = Leaders([MEMBER], lambda *_: connection, 60, lambda _: is_down)
-    leaders.watch(MEMBER, goes_on=lambda: len(pauses) < 2, sleep=pauses.append)
+    leaders = LeaderViews([MEMBER], lambda *_: connection, 60, lambda _: is_down)
+    leaders.watch(MEMBER, should_continue=lambda: len(pauses) < 2, sleep=pauses.append)
     assert leaders.views() == views

@@ -6,8 +6,8 @@ from gevent.event import AsyncResult
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.load.own_client import trial
-from faultlab.load.own_client.leaders import member_named
-from faultlab.load.own_client.results import Mistake, checked
+from faultlab.load.own_client.leaders import resolve_pod_name
+from faultlab.load.own_client.results import ClientContractError, validate_result
 from faultlab_cli.own_client.check import try_here
 
 from tests.unit.workloads.load.own_client.runs import TIMEOUT_S, client_file, members, worker_for
@@ -67,7 +67,7 @@ def test_a_mistake_that_no_store_explains_is_named_at_once(tmp_path, workload, b
 )
 def test_an_answer_that_stays_wrong_is_named_at_the_deadline(tmp_path, monkeypatch, workload, body, named):
     monkeypatch.setattr(trial, "PAUSE_S", 10 * TIMEOUT_S)  # So the first attempt is the last.
-    monkeypatch.setattr(trial, "FIRST_PATIENCE_S", 0.01)
+    monkeypatch.setattr(trial, "INITIAL_MAX_LAG_S", 0.01)
     works, said = _said(client_file(tmp_path, body), workload)
     assert not works
     assert named in said
@@ -141,8 +141,8 @@ STEPS = [[["append", "k", 1], ["r", "k", None]]]
     ],
 )
 def test_a_wrong_result_is_a_mistake(method, arguments, result):
-    with pytest.raises(Mistake, match=method):
-        checked(method, arguments, result)
+    with pytest.raises(ClientContractError, match=method):
+        validate_result(method, arguments, result)
 
 
 @pytest.mark.parametrize(
@@ -163,4 +163,4 @@ def test_a_leader_may_be_named_by_pod_host_or_address(answer, pod):
         PeerAddress("db-0", "10.0.0.1", client_port=9092),
         PeerAddress("db-1", "fd00::2", client_port=9092),
     ]
-    assert member_named(answer, both) == pod
+    assert resolve_pod_name(answer, both) == pod

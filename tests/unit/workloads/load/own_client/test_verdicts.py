@@ -271,7 +271,7 @@ def test_a_call_that_never_returns_does_not_stop_the_run(tmp_path, kind, forever
     [("os._exit(1)", "crashed or exited"), ("__import__('ctypes').PyDLL(None).sleep(3600)", "blocked all")],
 )
 def test_a_client_that_takes_its_process_down_is_restarted_and_blamed(tmp_path, monkeypatch, trouble, why):
-    monkeypatch.setattr(process, "SILENT_S", 1.0)
+    monkeypatch.setattr(process, "MAX_SILENCE_S", 1.0)
     body = f"""
     def add(self, value):
         if nth_write() == 20 and not os.path.exists({str(tmp_path / "once")!r}):
@@ -289,8 +289,8 @@ def test_a_client_that_takes_its_process_down_is_restarted_and_blamed(tmp_path, 
 
 
 def test_calls_that_hang_do_not_pile_up_without_end(tmp_path, monkeypatch):
-    monkeypatch.setattr(process, "MOST_HANGING", 1)
-    monkeypatch.setattr(process, "SILENT_S", 1.0)
+    monkeypatch.setattr(process, "MAX_HANGING_CALLS", 1)
+    monkeypatch.setattr(process, "MAX_SILENCE_S", 1.0)
     body = f"""
     def dequeue(self):
         if os.path.exists({str(tmp_path / "set-up-0")!r}) and not os.path.exists({str(tmp_path / "final")!r}):

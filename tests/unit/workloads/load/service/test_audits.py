@@ -6,7 +6,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from faultlab.contract.audits import TIMEOUT_VARIABLE, timeout_in
+from faultlab.contract.audits import TIMEOUT_VARIABLE, read_audit_timeout_s
 from faultlab.contract.users import UsersReport
 
 from tests.unit.workloads.load.program import fetch, running, wait_for_status
@@ -468,4 +468,4 @@ def test_the_audit_of_a_load_that_ends_by_itself_waits_for_the_lab(
     ("text", "seconds"), [("90", 90), ("soon", 30), ("-1", 30), ("inf", 30), ("nan", 30)]
 )
 def test_a_timeout_that_is_no_time_gives_the_default(text: str, seconds: float) -> None:
-    assert timeout_in({TIMEOUT_VARIABLE: text}) == seconds
+    assert read_audit_timeout_s({TIMEOUT_VARIABLE: text}) == seconds

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from faultlab.contract.load import Blocker
-from faultlab.load.service.blocking import SAMPLE_NS, Place, Sample, Stall, Stalls
+from faultlab.load.service.blocking import SAMPLE_NS, CodeLocation, Sample, Stall, StallDetector
 
 from tests.support.polling import wait_until
 from tests.unit.workloads.load.program import running, wait_for_status
@@ -18,21 +18,23 @@ from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config
 
 MS, S = 10**6, 10**9
-CALL, OTHER = Place("locustfile.py", 11, "grpc"), Place("shop.py", 7, "")
+CALL, OTHER = CodeLocation("locustfile.py", 11, "grpc"), CodeLocation("shop.py", 7, "")
 
 
-def step(place: Place | None, **fields: Any) -> Sample:
+def step(place: CodeLocation | None, **fields: Any) -> Sample:
     """By default the thread slept for the time between two samples."""
-    return Sample(0, SAMPLE_NS, 0, 0, was_stopped=False, place=place)._replace(**fields)
+    return Sample(0, SAMPLE_NS, 0, 0, was_stopped=False, location=place)._replace(**fields)
 
 
-def delay(steps: list[Sample], stalls: Stalls | None = None, start_ns: int = 0, **after: Any) -> Stall | None:
+def delay(
+    steps: list[Sample], stalls: StallDetector | None = None, start_ns: int = 0, **after: Any
+) -> Stall | None:
     """`after` describes the first sample after the delay."""
     samples, at_ns = [], start_ns
     for each in [*steps, step(None, **after)]:
         at_ns += each.length_ns
         samples.append(each._replace(at_ns=at_ns))
-    return (stalls or Stalls()).after_delay(start_ns, samples[-2].at_ns, samples)
+    return (stalls or StallDetector()).add_delay(start_ns, samples[-2].at_ns, samples)
 
 
 def blocker_of(steps: list[Sample], **after: Any) -> Blocker | None:
@@ -83,7 +85,7 @@ def test_a_busy_loop_is_named_on_a_busy_machine_too() -> None:
     ids=["waits", "computes", "seldom", "tiny", "overload", "starved"],
 )
 def test_short_blocks_add_up(steps: list[Sample], every_ms: int, adds_up: bool) -> None:
-    stalls = Stalls()
+    stalls = StallDetector()
     found = [stall for turn in range(40) if (stall := delay(steps, stalls, turn * every_ms * MS))]
     assert bool(found) == adds_up
     assert all(each.blocker and each.blocker.repeated and each.blocker.blocked_ns >= S for each in found)

@@ -10,7 +10,7 @@ import pytest
 from faultlab.contract.connections import Attempts
 from faultlab.contract.probe_ports import PROBE_PORTS
 from faultlab.load.service import probe_process
-from faultlab.load.service.connection_probe import summary
+from faultlab.load.service.connection_probe import summarize_attempts
 from faultlab.load.service.probe_process import Probe
 
 MS = 1_000_000
@@ -74,7 +74,7 @@ def test_a_busy_port_is_skipped_and_a_lack_of_ports_is_no_refusal():
 )
 def test_a_service_is_open_if_any_of_its_addresses_is(monkeypatch, servers, outcome):
     if outcome == "unanswered":
-        monkeypatch.setattr(probe_process, "PATIENCE_MS", 20)
+        monkeypatch.setattr(probe_process, "CONNECT_TIMEOUT_MS", 20)
     monkeypatch.setattr(probe_process, "STEP_MS", 10)
     with ExitStack() as stack:
         assert probe_of(*(stack.enter_context(each()) for each in servers)).attempt()[1] == outcome
@@ -89,7 +89,7 @@ def test_attempts_that_fared_alike_are_joined_in_the_order_in_which_they_began()
         f"{5000 * MS} opened 0\n",
         f"{5200 * MS} ope",
     ]
-    report = summary(lines, 1000 * MS)
+    report = summarize_attempts(lines, 1000 * MS)
     assert report.attempts == (
         Attempts(0, 200 * MS, 2, "opened", 0),
         Attempts(400 * MS, 400 * MS, 1, "unanswered", 10_000),

@@ -20,12 +20,12 @@ import pytest
 import redis
 import websocket
 
-from faultlab.load.service.error_kinds import status_in
-from faultlab.load.service.outcomes import failure, is_unanswered, rejection
+from faultlab.load.service.error_kinds import find_status
+from faultlab.load.service.outcomes import classify_failure, describe_rejection, is_unanswered
 
 
 def kind_of(error: object, status: int | None = None) -> str:
-    return failure(error, status)[1].partition(":")[0]
+    return classify_failure(error, status)[1].partition(":")[0]
 
 
 def raised(call: Callable[[], object]) -> Exception:
@@ -100,7 +100,7 @@ def test_a_status_is_found_in_the_error_of_a_client_that_reports_no_response(cal
     with http.server.HTTPServer(("127.0.0.1", 0), Unavailable) as server:
         threading.Thread(target=server.handle_request, daemon=True).start()
         error = raised(lambda: call(f"http://127.0.0.1:{server.server_port}"))
-    assert (failure(error, None), status_in(error)) == (("fail", "status: 503"), 503)
+    assert (classify_failure(error, None), find_status(error)) == (("fail", "status: 503"), 503)
     assert not is_unanswered(error)
 
 
@@ -199,22 +199,22 @@ def test_an_error_has_its_kind(kind: str, error: object) -> None:
 
 def test_a_grpc_error_is_recorded_by_its_code_and_may_have_taken_effect() -> None:
     error = rpc_error("DEADLINE_EXCEEDED", "Deadline Exceeded")
-    assert failure(error, None) == ("info", "timeout: DEADLINE_EXCEEDED: Deadline Exceeded")
+    assert classify_failure(error, None) == ("info", "timeout: DEADLINE_EXCEEDED: Deadline Exceeded")
 
 
 @pytest.mark.parametrize("words", ["upstream timed out", "StatusCode.UNAVAILABLE", "got status 503"])
 def test_the_words_in_which_a_file_fails_an_answer_are_not_read(words: str) -> None:
-    assert failure(like("CatchResponseError", words), 200) == ("fail", f"rejected: {words}")
+    assert classify_failure(like("CatchResponseError", words), 200) == ("fail", f"rejected: {words}")
 
 
 def test_an_exception_that_is_its_own_cause_or_whose_property_raises_does_no_harm() -> None:
     error = type("Odd", (Exception,), {"status_code": property(lambda _: 1 / 0)})()
     error.original = error
-    assert failure(error, None) == ("fail", "unclassified: Odd")
+    assert classify_failure(error, None) == ("fail", "unclassified: Odd")
 
 
 def test_a_tasks_exception_is_unclassified_only_if_it_may_be_a_clients() -> None:
-    assert rejection(ValueError("no price"), "line 3") == "rejected: line 3"
-    assert rejection(rpc_error("NOT_FOUND"), "line 3") == "rejected: line 3"
+    assert describe_rejection(ValueError("no price"), "line 3") == "rejected: line 3"
+    assert describe_rejection(rpc_error("NOT_FOUND"), "line 3") == "rejected: line 3"
     for error in (wrapped(rpc_error("INTERNAL")), Exception("StatusCode.INTERNAL"), Exception("HTTP 503")):
-        assert rejection(error, "line 3") == "unclassified: line 3"
+        assert describe_rejection(error, "line 3") == "unclassified: line 3"

@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from faultlab.contract.locustfile.files import MOST_UNPACKED_BYTES, BadFiles, Files, pack
+from faultlab.contract.locustfile.files import MAX_UNPACKED_BYTES, BadFiles, Files, pack
 from faultlab.contract.locustfile.settings import LAB_SETTINGS, LAB_VARIABLES, BadSettings, read_settings
 from faultlab.contract.users import UsersReport
 
@@ -110,7 +110,7 @@ def test_bad_files_are_refused(files: Files, says: str) -> None:
 
 
 def test_all_files_together_unpack_to_no_more_than_the_limit() -> None:
-    half = pack(bytes(MOST_UNPACKED_BYTES // 2))
+    half = pack(bytes(MAX_UNPACKED_BYTES // 2))
     assert len(list(Files(packed={"a": half, "b": half}).unpacked())) == 2
     with pytest.raises(BadFiles, match="c is too large when unpacked"):
         list(Files(packed={"a": half, "b": half, "c": pack(b"x")}).unpacked())

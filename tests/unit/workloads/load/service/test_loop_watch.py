@@ -2,8 +2,8 @@
 
 import pytest
 
-from faultlab.load.service.blocking import Place, Stalls
-from faultlab.load.service.loop_watch import _between, _Counters
+from faultlab.load.service.blocking import CodeLocation, StallDetector
+from faultlab.load.service.loop_watch import _build_sample, _Counters
 
 START = _Counters(0, 0, 0, 0, 0, 0)
 STALL_NS = 2_000_000_000
@@ -26,6 +26,8 @@ STALL_NS = 2_000_000_000
     ],
 )
 def test_a_line_is_blamed_only_for_time_that_the_machine_does_not_explain(counters, blames_the_line):
-    sample = _between(START, START._replace(at_ns=STALL_NS, **counters), Place("locustfile.py", 7, ""), 1)
-    stall = Stalls().after_delay(0, STALL_NS, [sample])
+    sample = _build_sample(
+        START, START._replace(at_ns=STALL_NS, **counters), CodeLocation("locustfile.py", 7, ""), 1
+    )
+    stall = StallDetector().add_delay(0, STALL_NS, [sample])
     assert (stall.blocker is not None) == blames_the_line

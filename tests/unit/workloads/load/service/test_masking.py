@@ -16,12 +16,12 @@ from faultlab.contract.locustfile.files import Files, pack
 from faultlab.contract.locustfile.masking import (
     ENDPOINTS,
     SYSTEM_SECRETS,
+    find_secret_options,
     mask_file,
     mask_source,
-    secret_options,
 )
 from faultlab.load.service.masking import LoadSecrets
-from faultlab.masking import PLACEHOLDER, Finder, Masker, is_secret_name, mask_text
+from faultlab.masking import PLACEHOLDER, Masker, SecretFinder, is_secret_name, mask_text
 
 from tests.support import ROOT
 from tests.support.markers import markers_in
@@ -124,13 +124,13 @@ print("bad password: ", password, "for", user, token=token)
 
 
 def test_code_loses_its_literal_secrets_and_nothing_else() -> None:
-    masker = Masker(names=secret_options([CODE]) or ())
+    masker = Masker(names=find_secret_options([CODE]) or ())
     assert mask_source(masker, CODE.replace("§", "s3cret")) == CODE.replace("§", PLACEHOLDER)
 
 
 def test_a_computed_secret_option_is_unknown() -> None:
-    assert secret_options(['p.add_argument("--a", is_secret=False)\np.add_argument("--b")']) == set()
-    assert secret_options(["p.add_argument(name, is_secret=True)"]) is None
+    assert find_secret_options(['p.add_argument("--a", is_secret=False)\np.add_argument("--b")']) == set()
+    assert find_secret_options(["p.add_argument(name, is_secret=True)"]) is None
 
 
 @pytest.mark.parametrize(
@@ -147,7 +147,7 @@ def test_a_computed_secret_option_is_unknown() -> None:
 )
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 def test_a_file_loses_its_secrets(name: str, text: str, encoding: str) -> None:
-    finder = Finder()
+    finder = SecretFinder()
     masked = mask_file(finder, f"data/{name}", text.replace("§", "s3cret").encode(encoding))
     assert masked in (text.replace("§", PLACEHOLDER).encode(encoding), PLACEHOLDER.encode())
     assert (masked == PLACEHOLDER.encode()) == (text == "§")
@@ -273,7 +273,7 @@ def test_no_pattern_repeats_a_group_possessively() -> None:
     ],
 )
 def test_a_structured_file_loses_its_secrets_and_nothing_else(name: str, text: str) -> None:
-    finder = Finder()
+    finder = SecretFinder()
     masked = text.replace("§", PLACEHOLDER).encode()
     assert mask_file(finder, name, text.replace("§", "s3cret").encode()) == masked
     assert list(finder.values) == ["s3cret"]
@@ -281,7 +281,7 @@ def test_a_structured_file_loses_its_secrets_and_nothing_else(name: str, text: s
 
 
 def test_a_plain_word_or_short_number_of_a_file_is_masked_only_in_its_place() -> None:
-    finder = Finder()
+    finder = SecretFinder()
     table = mask_file(finder, "users.csv", b"user,password\na,customer\nb,123456\nc,s3cret\n")
     assert table.count(PLACEHOLDER.encode()) == 3
     code = 'RESET_PASSWORD = "/api/v1/reset"\nPASSWORD = "checkout"'
@@ -346,7 +346,7 @@ def test_names_that_differ_stay_distinct_in_all_workers(
 
 
 def test_only_so_many_secrets_are_numbered(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("faultlab.load.service.numbering.MOST_NUMBERED", 2)
+    monkeypatch.setattr("faultlab.load.service.numbering.MAX_NUMBERED", 2)
     secrets = LoadSecrets()
     names = [secrets.mask_name(f"/?token={each}").partition("~")[2] for each in "abcdb"]
     assert names == ["", "2", "others", "others", "2"]

@@ -15,7 +15,7 @@ import pytest
 
 from faultlab.contract.locustfile.left_behind import LeftBehind, Miss, Reason, describe_miss
 from faultlab.contract.users import UsersReport
-from faultlab.load.service.missed_files import MissedFiles, Request
+from faultlab.load.service.missed_files import FileRequest, MissedFiles
 from faultlab_cli.runs.locustfile import with_locustfile
 from faultlab_operator.loads.locustfile import Locustfile
 
@@ -31,9 +31,9 @@ import os, sys
 from pathlib import Path
 import msgspec
 from faultlab.contract.locustfile.left_behind import read_left_behind
-from faultlab.load.service.errors import Source
+from faultlab.load.service.errors import UserCode
 from faultlab.load.service.file_watch import FileWatch
-from faultlab.load.service.own_file import names_in
+from faultlab.load.service.own_file import import_globals
 """
 WATCHED_RUN = """
 root, file, left, libraries = sys.argv[1:]
@@ -227,8 +227,8 @@ def test_a_path_is_missed_even_if_it_climbs_higher_than_the_pod_has_folders() ->
     left = LeftBehind("a/b/c/d", "a/b/c/d", {"shared/1.json": Reason.OUTSIDE})
     files = MissedFiles(left, Path("/no-data/locustfile"))
     for path in ("../../../../shared/1.json", "/shared/1.json"):
-        asked, names = files.missed_by(Request("open", path, "/no-data/locustfile"))
-        assert files.miss("open", asked, names, "", 1).include == ("../../../../shared/1.json",)
+        asked, names = files.missed_by(FileRequest("open", path, "/no-data/locustfile"))
+        assert files.build_miss("open", asked, names, "", 1).include == ("../../../../shared/1.json",)
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ import pytest
 from faultlab.contract.connections import CONNECTIONS, ConnectionsReport
 from faultlab.contract.probe_ports import PROBE_PORTS
 from faultlab.history.events import Event
-from faultlab.load.service.reconnecting import Lifetimes
+from faultlab.load.service.reconnecting import ConnectionLifetimes
 
 from tests.support.platforms import needs_linux
 from tests.unit.workloads.load.program import fetch, running, wait_for_status
@@ -205,7 +205,7 @@ class Connection:
 
 def test_a_connection_lives_between_half_of_its_time_and_all_of_it():
     now, connections = 0.0, [Connection() for _ in range(200)]
-    lifetimes, closing = Lifetimes(10, 1000, lambda: now), {}
+    lifetimes, closing = ConnectionLifetimes(10, 1000, lambda: now), {}
     for now in (0.0, 4.9, 7.5, 10.0):
         closing[now] = sum(map(lifetimes.must_close, connections))
     assert closing[0.0] == closing[4.9] == 0 < closing[7.5] < closing[10.0] == 200
@@ -213,7 +213,7 @@ def test_a_connection_lives_between_half_of_its_time_and_all_of_it():
 
 def test_only_so_many_are_replaced_each_second():
     now, connections = 0.0, [Connection() for _ in range(10)]
-    lifetimes, closing = Lifetimes(0, 3, lambda: now), {}
+    lifetimes, closing = ConnectionLifetimes(0, 3, lambda: now), {}
     for now in (0.0, 0.1, 0.9, 1.0):
         closing[now] = sum(map(lifetimes.must_close, connections))
     assert list(closing.values()) == [0, 3, 0, 3]

@@ -11,13 +11,13 @@ from faultlab.contract.load import Arrival, LoadConfig, Locustfile, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history.events import Event
 from faultlab.history.operations import pair_events
-from faultlab.load.main import problem_of
-from faultlab.load.recorder import history_path, late_path, merged_history
-from faultlab.load.service.errors import Source, Unusable
-from faultlab.load.service.outcomes import failure
-from faultlab.load.service.own_file import names_in
+from faultlab.load.main import find_config_problem
+from faultlab.load.recorder import history_path, late_path, merge_history
+from faultlab.load.service.errors import LocustfileError, UserCode
+from faultlab.load.service.outcomes import classify_failure
+from faultlab.load.service.own_file import import_globals
 from faultlab.load.service.recorder import Lane, RequestRecorder
-from faultlab.load.service.settings import host_of
+from faultlab.load.service.settings import build_host
 
 MS = 1_000_000
 
@@ -27,9 +27,9 @@ def config(**settings: Any) -> LoadConfig:
 
 
 def test_the_host_is_the_service() -> None:
-    assert host_of(config()) == "http://shop:80"
-    assert host_of(config(ca_file="/ca.crt")) == "https://shop:80"
-    assert host_of(config(speaks="tcp")) == "shop:80"
+    assert build_host(config()) == "http://shop:80"
+    assert build_host(config(ca_file="/ca.crt")) == "https://shop:80"
+    assert build_host(config(speaks="tcp")) == "shop:80"
 
 
 @pytest.mark.parametrize(
@@ -41,7 +41,7 @@ def test_the_host_is_the_service() -> None:
     ],
 )
 def test_settings_that_make_no_sense_are_refused(settings: dict[str, Any], says: str) -> None:
-    assert says in (problem_of(config(**settings)) or "")
+    assert says in (find_config_problem(config(**settings)) or "")
 
 
 def test_an_error_is_reported_with_its_innermost_line_in_the_users_files(
@@ -50,8 +50,8 @@ def test_an_error_is_reported_with_its_innermost_line_in_the_users_files(
     monkeypatch.syspath_prepend(tmp_path)
     (tmp_path / "own_visits.py").write_text("import own_prices\n")
     (tmp_path / "own_prices.py").write_text("import json\n\njson.loads('')\n")
-    with pytest.raises(Unusable, match=r"^own_prices\.py, line 3: JSONDecodeError"):
-        names_in(Source(tmp_path / "own_visits.py", tmp_path), "")
+    with pytest.raises(LocustfileError, match=r"^own_prices\.py, line 3: JSONDecodeError"):
+        import_globals(UserCode(tmp_path / "own_visits.py", tmp_path), "")
 
 
 def test_overlapping_and_slow_requests_make_a_well_formed_history_in_order(tmp_path: Path) -> None:
@@ -72,7 +72,7 @@ def test_overlapping_and_slow_requests_make_a_well_formed_history_in_order(tmp_p
             recorder.flush()
     recorder.close()
     assert paths[1].stat().st_size > 0, "some were late"
-    events = msgspec.json.Decoder(Event).decode_lines(b"".join(merged_history(config(data_dir=folder), ())))
+    events = msgspec.json.Decoder(Event).decode_lines(b"".join(merge_history(config(data_dir=folder), ())))
     assert [event.time for event in events] == sorted(event.time for event in events)
     operations = pair_events(events)
     assert {(each.key, each.start, each.completed, each.outcome) for each in operations} == set(made)
@@ -82,4 +82,4 @@ def test_overlapping_and_slow_requests_make_a_well_formed_history_in_order(tmp_p
 def test_a_clients_own_cache_miss_is_not_named_as_the_cause() -> None:
     cut = EOFError("the body ended early")
     cut.__context__ = AttributeError("'FastResponse' object has no attribute '_cached_content'")
-    assert failure(cut, 200) == ("info", "connection: EOFError: the body ended early")
+    assert classify_failure(cut, 200) == ("info", "connection: EOFError: the body ended early")

@@ -52,7 +52,7 @@ class Group:
         for name in names:
             await self.running.pop(name).stop()
 
-    async def ask(self, name: str, *command: str) -> Any:
+    async def send(self, name: str, *command: str) -> Any:
         port = next(member.client_port for member in self.config.members if member.name == name)
         async with Redis(port=port, socket_timeout=10) as client:
             return await client.execute_command(*command)
@@ -72,17 +72,17 @@ async def group(tmp_path: Path) -> AsyncIterator[Group]:
 
 
 async def test_a_group_agrees_and_says_so_and_remembers_it_when_all_have_been_away(group: Group) -> None:
-    answers = await asyncio.gather(group.ask("m0", "PROPOSE", "left"), group.ask("m1", "PROPOSE", "right"))
+    answers = await asyncio.gather(group.send("m0", "PROPOSE", "left"), group.send("m1", "PROPOSE", "right"))
 
     assert answers[0] == answers[1]
     assert answers[0] in (b"left", b"right")
     everybody = list(group.running)
     await group.stop(*everybody)
     await group.start(*everybody)
-    assert await group.ask("m1", "PROPOSE", "late") == answers[0]
+    assert await group.send("m1", "PROPOSE", "late") == answers[0]
     # A proposer is a learner too, so it may learn the value, and answer, before it wins a ballot of its own.
     for _ in range(20):
-        assert await group.ask("m1", "CHOSEN") == answers[0]
+        assert await group.send("m1", "CHOSEN") == answers[0]
         status = json.loads(await group.get("m1", "/status"))
         if status["leader"] == "m1":
             break
@@ -105,13 +105,13 @@ async def test_without_a_majority_no_member_is_ready_and_a_client_gets_unknown(
     await group.stop("m2", "m3")
 
     with pytest.raises(ResponseError, match="UNKNOWN"):
-        await group.ask("m0", "PROPOSE", "x")
+        await group.send("m0", "PROPOSE", "x")
     reason = group.running["m0"].not_ready()
 
     assert reason == "reaches 1 of 3 acceptors; a majority is needed"
-    assert await group.ask("m5", "CHOSEN") is None
+    assert await group.send("m5", "CHOSEN") is None
     with pytest.raises(ResponseError, match="PROPOSE is for a proposer: m4 is none"):
-        await group.ask("m4", "PROPOSE", "x")
+        await group.send("m4", "PROPOSE", "x")
 
 
 @pytest.mark.parametrize(

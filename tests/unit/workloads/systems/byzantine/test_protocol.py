@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from faultlab.contract.byzantine import convincing, safe_quorum, tolerated
+from faultlab.contract.byzantine import is_convincing, max_faulty, safe_quorum
 from faultlab.contract.run import RunEvent
 from faultlab.runtime.hosted.protocol import Answer, MemberContext, Message, Moment, Request
 from faultlab.runtime.hosted.signing import Signer
@@ -104,15 +104,15 @@ class Group:
 @pytest.mark.parametrize("size", range(4, 11))
 def test_any_two_quorums_share_an_honest_member_and_the_honest_make_one(size: int) -> None:
     quorums = [set(each) for each in combinations(range(size), safe_quorum(size))]
-    assert min(len(one & other) for one, other in combinations(quorums, 2)) > tolerated(size)
-    assert safe_quorum(size) <= size - tolerated(size)
+    assert min(len(one & other) for one, other in combinations(quorums, 2)) > max_faulty(size)
+    assert safe_quorum(size) <= size - max_faulty(size)
 
 
 def test_a_client_believes_a_value_from_two_of_four_and_nothing_from_three() -> None:
-    assert not convincing(b"tea", [b"tea", b"coffee"], 4)
-    assert convincing(b"tea", [b"tea", b"coffee", b"tea"], 4)
-    assert not convincing(None, [None, None, b"tea"], 4)
-    assert convincing(None, [None, None, None], 4)
+    assert not is_convincing(b"tea", [b"tea", b"coffee"], 4)
+    assert is_convincing(b"tea", [b"tea", b"coffee", b"tea"], 4)
+    assert not is_convincing(None, [None, None, b"tea"], 4)
+    assert is_convincing(None, [None, None, None], 4)
 
 
 @pytest.mark.parametrize("liar", ["m-0", "m-2"])

@@ -57,7 +57,7 @@ class Guard:
     def __init__(self, writable: threading.Event, _timeout_s: float) -> None:
         self.writable = writable
 
-    def ask(self, command: str, *_: Any) -> list[Any]:
+    def send(self, command: str, *_: Any) -> list[Any]:
         if command == "WRITE":
             assert self.writable.wait(30)
         return [{"CLOCK": 1, "WRITE": [1, 1], "CONTENTS": b"{}"}.get(command, b"OK")]

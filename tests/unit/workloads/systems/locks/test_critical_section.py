@@ -7,7 +7,7 @@ import pytest
 
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.locks import LateWrite
-from faultlab.contract.locks import Contents, Kept, LockCounts
+from faultlab.contract.locks import Contents, GuardedRegister, LockCounts
 from faultlab.runtime.hosted.protocol import Answer, Place, Request
 from faultlab.systems.locks.critical_section import protocol
 from faultlab.systems.locks.critical_section.protocol import Guard, Nothing
@@ -112,7 +112,9 @@ def test_each_register_keeps_who_wrote_and_in_which_order_the_last_ones(
     raw = section.ask("CONTENTS", "x")
     assert isinstance(raw, bytes)
     contents = msgspec.json.decode(raw, type=Contents)
-    assert contents == Contents(Kept("paused", 3, ("next", "paused")), Kept("next", 1, ("next",)))
+    assert contents == Contents(
+        GuardedRegister("paused", 3, ("next", "paused")), GuardedRegister("next", 1, ("next",))
+    )
 
 
 @pytest.mark.parametrize(("tokens", "fenced"), [(("", ""), 1), (("7", "9"), 0)])

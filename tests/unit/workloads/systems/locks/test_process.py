@@ -82,7 +82,7 @@ def test_clients_share_a_lock_and_write_down_every_hold(tmp_path: Path) -> None:
             process.send_signal(signal.SIGTERM)
             assert process.wait(30) == 0
         with Servers([("127.0.0.1", client)], MAX_WAIT_S) as guarded:
-            counts = json.loads(guarded.ask("COUNTS")[0])["redis"]
+            counts = json.loads(guarded.send("COUNTS")[0])["redis"]
     holds = [event for event in history if event.f == "release" and event.type == "ok"]
     (kept,) = [event.value for event in history if event.f == "contents" and event.type == "ok"]
     written = [event.value[0] for event in history if event.f == "guarded" and event.type == "ok"]

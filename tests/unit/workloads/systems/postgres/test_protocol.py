@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from faultlab.contract.postgres import KeeperSettings
+from faultlab.contract.postgres import FailoverAgentSettings
 from faultlab.systems.postgres import protocol
 from faultlab.systems.postgres.messages import (
     Clone,
@@ -54,7 +54,7 @@ class Pod:
 class World:
     def __init__(self, seed: int, members: int = 3, **settings: object) -> None:
         self.rng = random.Random(seed)
-        self.settings = KeeperSettings(**settings)
+        self.settings = FailoverAgentSettings(**settings)
         self.pods = {f"m{n}": Pod(f"m{n}", self.rng.uniform(0.95, 1.05)) for n in range(members)}
         self.now, self.records = 0.0, 0
         self.cuts: set[tuple[str, str]] = set()

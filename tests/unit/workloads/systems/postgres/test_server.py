@@ -11,7 +11,7 @@ import psycopg
 import pytest
 
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.postgres import KeeperSettings, Progress
+from faultlab.contract.postgres import FailoverAgentSettings, Progress
 from faultlab.systems.postgres.messages import Create, Epoch, Promote, Server
 from faultlab.systems.postgres.server import LocalServer
 from faultlab_operator.systems.postgres.plan import server_settings
@@ -42,7 +42,7 @@ def server() -> Iterator[LocalServer]:
             env={"PATH": path, "VOLUME": folder, "RUN_DIR": folder, "PASSWORD_FILE": f"{folder}/key"},
         )
         member = PeerAddress("a", "127.0.0.1")
-        yield LocalServer(member, [member], Path(folder), KeeperSettings(run_dir=folder))
+        yield LocalServer(member, [member], Path(folder), FailoverAgentSettings(run_dir=folder))
         process.terminate()
         assert process.wait(30) == 0
 

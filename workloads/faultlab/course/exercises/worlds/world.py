@@ -34,9 +34,9 @@ class Invariant(NamedTuple):
 class Disaster(Exception):
     """An invariant broke."""
 
-    def __init__(self, invariant: Invariant, what: str, *culprits: str) -> None:
-        super().__init__(what)
-        self.invariant, self.what, self.culprits = invariant, what, culprits
+    def __init__(self, invariant: Invariant, description: str, *culprits: str) -> None:
+        super().__init__(description)
+        self.invariant, self.description, self.culprits = invariant, description, culprits
 
 
 class World:
@@ -91,7 +91,7 @@ class World:
             replace(member, tone="bad") if member.name in disaster.culprits else member
             for member in self.members()
         ]
-        return (*steps, Step(at_ms=0, text=disaster.what, members=tuple(members)))
+        return (*steps, Step(at_ms=0, text=disaster.description, members=tuple(members)))
 
     def arrow(self, source: str, target: str, label: str, *, lost: bool = False) -> None:
         """Adds a message to the current step."""
@@ -102,9 +102,9 @@ class World:
         """Adds a consequence to the text of the current step."""
         self._consequences.append(sentence)
 
-    def violated(self, invariant: Invariant, what: str, *culprits: str) -> None:
+    def violated(self, invariant: Invariant, description: str, *culprits: str) -> None:
         """Ends the run after the current step, so that the diagram still shows that step."""
-        self._disaster = self._disaster or Disaster(invariant, what, *culprits)
+        self._disaster = self._disaster or Disaster(invariant, description, *culprits)
 
     def end_step(self, text: str) -> None:
         """Completes a step of the diagram, and raises the Disaster that happened in it, if any."""

@@ -14,7 +14,7 @@ from faultlab.systems.sharding.placement.space import SLOTS
 from faultlab.systems.sharding.simulation.world import ShardsWorld
 from faultlab.systems.sharding.store.shard_store import ShardStore
 
-_MOST_ROWS = 6
+_MAX_ROWS = 6
 """A ring shows more shards than this better than a table does."""
 _MOST_NAMES = 4
 _Keys = Mapping[ShardId, Sequence[bytes]]
@@ -40,7 +40,7 @@ def shard_state(
     for key, count in requests.items():
         shard_requests[shard_of(key)][key] = count
     nodes = _nodes(world, now, keys, shard_requests, load)
-    if kind == "consistentHash" or (kind == "hash" and len(now.shards) > _MOST_ROWS):
+    if kind == "consistentHash" or (kind == "hash" and len(now.shards) > _MAX_ROWS):
         return _ring(first, now, list(chain.from_iterable(keys.values()))), nodes
     shards = _shards(world, now, keys, shard_requests)
     # With one shard on each node, the nodes' table would only repeat the shards'.

@@ -134,7 +134,7 @@ class Play:
                 self._world.machines[self._name(at)].pause()
                 return f"{self._name(at)} is paused."
             case s.Stop(at=at):
-                self._world.end(self._name(at), power=False, why="killed")
+                self._world.end(self._name(at), power=False, reason="killed")
                 return f"{self._name(at)} is killed."
         return self._store.resize(action.by)
 

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec.structs import replace
 
-from faultlab.contract.facts.sharding import LoadPicture
+from faultlab.contract.facts.sharding import LoadSample
 from faultlab.contract.sharding import Mitigation, MitigatorMode, Partitioning, PartitioningType
 from faultlab.course.experiments.experiment import ExperimentError, decode
 from faultlab.course.experiments.mechanisms.shards import nodes_by_slot, shard_state
@@ -104,7 +104,7 @@ class Shards(Store):
         self._director = self.names[0]
         self._elections = 0
         self._keys: set[bytes] = set()
-        self._load: LoadPicture | None = None
+        self._load: LoadSample | None = None
         self._requests: Counter[bytes] = Counter()
         """The number of requests by key, since the latest traffic began."""
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import msgspec
 
-from faultlab.contract.byzantine import convincing
+from faultlab.contract.byzantine import is_convincing
 from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.byzantine import Decision, ProvenLie
 from faultlab.contract.member import MemberEvent
@@ -37,7 +37,7 @@ class ByzantineStage(HostedStage):
         return Meaning("propose", "decision", words[1]) if len(words) > 1 else Meaning("read", "decision")
 
     def believes(self, call: Call, result: Result) -> bool:
-        return convincing(result, call.results.values(), len(self.names))
+        return is_convincing(result, call.results.values(), len(self.names))
 
     def member(self, name: str) -> Member:
         protocol = self.protocols[name]

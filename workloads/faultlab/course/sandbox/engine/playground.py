@@ -206,7 +206,7 @@ class Playground:
         if verb == "crash":
             machine.held["until the student restarts it"] = None
             # Without power, its peers are not told that the connections have closed. They must time out.
-            self.world.end(name, power=True, why="crash")
+            self.world.end(name, power=True, reason="crash")
             return f"You crash {name}. Only what is on its disk survives."
         if verb == "restart":
             machine.held.clear()

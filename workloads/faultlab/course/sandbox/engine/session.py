@@ -52,10 +52,10 @@ class Session:
         at = None if self.position == self.tape.end else self.position
         return replace(self._start, actions=tuple(self.tape.texts), at=at)
 
-    def notes(self, most: int) -> tuple[Note, ...]:
+    def notes(self, limit: int) -> tuple[Note, ...]:
         """Returns the latest notes up to the current position."""
         count = bisect_right(self._notes, self.position, key=_POSITION)
-        return tuple(self._notes[max(0, count - most) : count])
+        return tuple(self._notes[max(0, count - limit) : count])
 
     def act(self, action: Action) -> None:
         """Performs an action at the current position, and forgets what had followed. Raises CourseError."""

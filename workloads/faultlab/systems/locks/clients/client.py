@@ -14,9 +14,9 @@ from typing import Any, Final
 import msgspec
 
 from faultlab.contract.lock_reports import CallName, CallOutcome
-from faultlab.contract.locks import CONTENTS, LOST, WAIT, LockersConfig, Verdicts
+from faultlab.contract.locks import CONTENTS, LOST, WAIT, LockersConfig, WriteResults
 from faultlab.locks import Busy, Hold, Locker, LockError, Lost
-from faultlab.locks.lease_renewal import KeptHold
+from faultlab.locks.lease_renewal import LeaseRenewer
 from faultlab.locks.servers import Servers
 from faultlab.systems.locks.clients.record import Recorder
 from faultlab.systems.locks.clients.time_slots import TimeSlots
@@ -49,7 +49,7 @@ class Client:
         stopping: threading.Event,
     ) -> None:
         self.number = number
-        self.hold: Hold | None = None
+        self.tenure: Hold | None = None
         """The current tenure of the lock, or None."""
         self.on_call: Callable[[CallName, float, CallOutcome, str], None] = lambda *_: None
         """Called with each call's name, duration in seconds, outcome and error.
@@ -112,7 +112,7 @@ class Client:
     def _read(self) -> None:
         """Reads the final result of all writes."""
         attempt = self._recorder.begin(self.number, CONTENTS)
-        (answer,) = self._guard.ask("CONTENTS", self._config.backend)
+        (answer,) = self._guard.send("CONTENTS", self._config.backend)
         if isinstance(answer, bytes):
             attempt.end("ok", msgspec.json.decode(answer))
         else:
@@ -164,12 +164,12 @@ class Client:
         """The name of the current tenure, unique within the comparison."""
         return f"{self._config.name}/{self.number}-{self._holds}"
 
-    def _work(self, locker: Locker, hold: Hold) -> None:
+    def _work(self, locker: Locker, tenure: Hold) -> None:
         """Runs the critical section."""
-        self.hold = hold
+        self.tenure = tenure
         lost = threading.Event()
-        token = "" if hold.token is None else str(hold.token)
-        self._notify_guard("enter", "ENTER", token, self._until_ms(hold))
+        token = "" if tenure.token is None else str(tenure.token)
+        self._notify_guard("enter", "ENTER", token, self._until_ms(tenure))
         if self._config.extend:
             name = self._name
 
@@ -177,9 +177,9 @@ class Client:
                 lost.set()
                 self._recorder.begin(self.number, LOST, name).end("ok", [name])
 
-            with KeptHold(
+            with LeaseRenewer(
                 locker,
-                hold,
+                tenure,
                 self._lease_s,
                 on_lost,
                 notice_s=self._lease_s * NOTICE,
@@ -188,14 +188,14 @@ class Client:
             ) as kept:
                 self._write(lambda: kept.hold.valid_until, lost)
                 self._stay(lost)
-            hold = kept.hold
+            tenure = kept.hold
         else:
-            self._write(lambda: hold.valid_until, lost)
+            self._write(lambda: tenure.valid_until, lost)
             self._stay(lost)
         left_at = time.monotonic()
-        self._guard.ask("LEAVE", self._config.backend, self._name)
-        self._release(locker, hold, left_at)
-        self.hold = None
+        self._guard.send("LEAVE", self._config.backend, self._name)
+        self._release(locker, tenure, left_at)
+        self.tenure = None
 
     def _stay(self, over: threading.Event) -> None:
         """Stays in the critical section until the work is done or has to stop."""
@@ -214,7 +214,7 @@ class Client:
         answer = self._notify_guard("guarded", "WRITE", self._name)
         if isinstance(answer, Exception):
             self._report("write", began, "info", str(answer) or type(answer).__name__)
-        elif Verdicts(*answer).fenced:
+        elif WriteResults(*answer).fenced:
             self._report("write", began)
         else:
             self._report("write", began, "fail", STALE_TOKEN)
@@ -225,44 +225,44 @@ class Client:
         Returns the reply or the error.
         """
         attempt = self._recorder.begin(self.number, f, self._name)
-        (answer,) = self._guard.ask(command, self._config.backend, self._name, *args)
+        (answer,) = self._guard.send(command, self._config.backend, self._name, *args)
         if isinstance(answer, Exception):
             attempt.end("info", error=str(answer) or type(answer).__name__)
         else:
-            verdicts = Verdicts(*map(bool, answer)) if isinstance(answer, list) else ()
+            verdicts = WriteResults(*map(bool, answer)) if isinstance(answer, list) else ()
             attempt.end("ok", [self._name, *verdicts])
         return answer
 
-    def _until_ms(self, hold: Hold) -> int:
+    def _until_ms(self, tenure: Hold) -> int:
         """Returns a lower bound of the lease's end on the guard's clock, or 0 if that clock cannot be read.
 
         With a lower bound, the guard never counts an expired lease as valid.
         """
         if self._ahead_s is None:
-            (now_ms,) = self._guard.ask("CLOCK")
+            (now_ms,) = self._guard.send("CLOCK")
             if not isinstance(now_ms, int):
                 return 0
             self._ahead_s = now_ms / 1000 - time.monotonic()
-        return int((hold.valid_until + self._ahead_s) * 1000)
+        return int((tenure.valid_until + self._ahead_s) * 1000)
 
-    def _extended(self, hold: Hold) -> None:
+    def _extended(self, tenure: Hold) -> None:
         """Reports a renewal; runs in the renewing thread, and so uses its own connection."""
         if self._ahead_s is not None:
-            self._news.ask("EXTEND", self._config.backend, self._name, self._until_ms(hold))
+            self._news.send("EXTEND", self._config.backend, self._name, self._until_ms(tenure))
 
-    def _release(self, locker: Locker, hold: Hold, left_at: float) -> None:
+    def _release(self, locker: Locker, tenure: Hold, left_at: float) -> None:
         """Releases the lock. The tenure ends at `left_at`, or when its lease expired."""
-        value = [self._name, hold.token]
-        expired = time.monotonic() >= hold.valid_until
-        began = min(left_at, hold.valid_until)
+        value = [self._name, tenure.token]
+        expired = time.monotonic() >= tenure.valid_until
+        began = min(left_at, tenure.valid_until)
         release = self._recorder.begin(self.number, "release", value, at=began)
         called = time.monotonic()
         try:
-            locker.release(hold)
-            release.end("ok", value, at=hold.valid_until if expired else None)
+            locker.release(tenure)
+            release.end("ok", value, at=tenure.valid_until if expired else None)
             self._report("release", called)
         except LockError as error:
             # Either way nobody relies on it beyond its lease.
             self._recorder.lost += isinstance(error, Lost)
-            release.end("ok", value, at=min(hold.valid_until, time.monotonic()), error=str(error))
+            release.end("ok", value, at=min(tenure.valid_until, time.monotonic()), error=str(error))
             self._report("release", called, "fail" if isinstance(error, Lost) else "info", str(error))

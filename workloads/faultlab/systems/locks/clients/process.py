@@ -146,7 +146,7 @@ class Lockers:
     def status(self) -> LockersStatus:
         """Returns the document served at `/status`."""
         config, recorder = self._config, self._recorder
-        held = [(client.number, client.hold) for client in self._clients]
+        held = [(client.number, client.tenure) for client in self._clients]
         return LockersStatus(
             system="locks",
             member=config.name,

@@ -8,7 +8,7 @@ has to wait for the others to start.
 import math
 from typing import NamedTuple
 
-from faultlab.contract.locks import ARRIVING, LEAVING
+from faultlab.contract.locks import RAMP_DOWN_SHARE, RAMP_UP_SHARE
 
 
 class TimeSlots(NamedTuple):
@@ -28,9 +28,9 @@ class TimeSlots(NamedTuple):
             return 0, math.inf
         begun, into_s = divmod(time_s, self.step_s)
         turn, step = divmod(int(begun) % (self.locks * len(self.steps)), len(self.steps))
-        left_s = self.step_s * (1 - LEAVING) - into_s
+        left_s = self.step_s * (1 - RAMP_DOWN_SHARE) - into_s
         if turn != self.turn or left_s <= 0:
             return 0, self.step_s - into_s
         contenders = self.steps[step]
-        late_s = self.step_s * ARRIVING * number / contenders - into_s
+        late_s = self.step_s * RAMP_UP_SHARE * number / contenders - into_s
         return (0, late_s) if number < contenders and late_s > 0 else (contenders, left_s)

@@ -25,10 +25,10 @@ from faultlab.contract.locks import (
     OVERLAP,
     OVERLAP_ENDED,
     STALE_WRITE,
-    UNUSUAL_S,
+    UNAVAILABLE_AFTER_S,
     Contents,
     Evidence,
-    Kept,
+    GuardedRegister,
     LockCounts,
 )
 from faultlab.runtime.hosted.protocol import Answer, MemberContext, Message, ProtocolRole, Request
@@ -72,8 +72,8 @@ class Register:
         self._writes += 1
         self._ledger.append(hold)
 
-    def kept(self) -> Kept:
-        return Kept(self.value, self._writes, tuple(self._ledger))
+    def kept(self) -> GuardedRegister:
+        return GuardedRegister(self.value, self._writes, tuple(self._ledger))
 
 
 class Section:
@@ -122,7 +122,7 @@ class Section:
 
 def _unusual(time_ms: int) -> int:
     """Returns how much of a gap between two tenures counts as unavailable: all of it or none."""
-    return time_ms if time_ms > UNUSUAL_S * 1000 else 0
+    return time_ms if time_ms > UNAVAILABLE_AFTER_S * 1000 else 0
 
 
 class Guard(ProtocolRole[Nothing]):

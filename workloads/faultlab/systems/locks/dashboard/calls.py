@@ -19,7 +19,7 @@ class CallCounts:
 
     def __init__(self) -> None:
         self.totals: Counter[CallOutcome] = Counter()
-        self._errors: defaultdict[str, errors.Errors] = defaultdict(errors.Errors)
+        self._errors: defaultdict[str, errors.ErrorCounter] = defaultdict(errors.ErrorCounter)
         """The errors of each backend. Each has its own limit, so that none crowds out another's."""
         self._open_ticks: defaultdict[int, list[tuple[str, Call]]] = defaultdict(list)
         self._closed_until_ms = 0
@@ -49,7 +49,7 @@ class CallCounts:
 
     def errors(self) -> list[ErrorCount]:
         """Returns the errors of all backends, most frequent first."""
-        return errors.together((counted.totals() for counted in self._errors.values()), 0)
+        return errors.merge_errors((counted.totals() for counted in self._errors.values()), 0)
 
 
 def _build_tick(end_ms: int, calls: list[tuple[str, Call]]) -> Tick:

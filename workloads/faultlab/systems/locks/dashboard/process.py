@@ -27,9 +27,9 @@ from faultlab.contract.lock_reports import (
     ClientsReport,
     DashboardConfig,
 )
-from faultlab.contract.spreadsheets import without_formulas
+from faultlab.contract.spreadsheets import neutralize_formulas
 from faultlab.load.faults_tab import FaultsTab
-from faultlab.load.main import page_host
+from faultlab.load.main import choose_page_host
 from faultlab.load.stats.ticks import Tick
 from faultlab.runtime.errors import ListenError
 from faultlab.systems.locks.dashboard.calls import CallCounts
@@ -88,7 +88,7 @@ class Dashboard:
 
     def run(self, listen: str, page_port: int, reports_port: int) -> None:
         """Serves until SIGTERM or SIGINT; raises ListenError."""
-        host = page_host(listen)
+        host = choose_page_host(listen)
         del sys.argv[1:]  # Locust's page would read --config as its own option.
         web_ui = self._environment.create_web_ui(host, page_port, delayed_start=True)
         assert web_ui.app is not None
@@ -138,7 +138,7 @@ class Dashboard:
                 notice = _NOTICE.format(html.escape(self._refusal)).encode()
                 response.set_data(response.get_data().replace(b"<body>", b"<body>" + notice, 1))
             elif response.mimetype == "text/csv":
-                response.set_data(without_formulas(response.get_data()))
+                response.set_data(neutralize_formulas(response.get_data()))
             return response
 
         @app.get("/faultlab/status")

@@ -18,7 +18,7 @@ MAX_STRIDE = 65_536
 _MIN_INTERVAL_NS = 50_000_000
 _MAX_INTERVAL_NS = 500_000_000
 
-_WORDS: Final[dict[str, tuple[Weight, str]]] = {
+_TEMPLATES: Final[dict[str, tuple[Weight, str]]] = {
     "Started": ("detail", "started"),
     "RoleChanged": ("detail", "is now {role} in term {term}"),
     "LeaderLost": ("news", "lost its leader"),
@@ -103,7 +103,7 @@ class EventReporter:
 
     def _add(self, kind: str, term: int, words: tuple[Weight, str] | None = None, **fields: Any) -> None:
         """Adds an event with its kind's weight and message template, unless `override` gives others."""
-        weight, template = words or _WORDS[kind]
+        weight, template = words or _TEMPLATES[kind]
         message = f"{self._member} {template.format(term=term, **fields)}"
         detail = fields.get("detail")
         self.events.add(

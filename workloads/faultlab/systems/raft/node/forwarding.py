@@ -142,7 +142,7 @@ class _RemoteSlot:
         self._request_id = request_id
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        self._desk.answer(self._peer, self._request_id, result, member, term)
+        self._desk.reply(self._peer, self._request_id, result, member, term)
 
 
 def _kind_of(command: bytes) -> Kind:
@@ -183,9 +183,7 @@ class ForwardReceiver:
             self._submit(kind, command, _RemoteSlot(self, peer, request_id))
             request_id += 1
 
-    def answer(
-        self, peer: str, request_id: int, result: Result, member: str | None, term: int | None
-    ) -> None:
+    def reply(self, peer: str, request_id: int, result: Result, member: str | None, term: int | None) -> None:
         """Queues a reply for the end of this loop iteration. If it cannot be sent, the follower times out."""
         if not self._answers:
             self._scheduler.call_soon(self._flush)

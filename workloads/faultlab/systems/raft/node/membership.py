@@ -21,7 +21,7 @@ from typing import TypeAlias
 
 import msgspec
 
-from faultlab.contract.addresses import host_port
+from faultlab.contract.addresses import format_host_port
 from faultlab.contract.member import MembershipRequest, PeerAddress, PeerProgress
 from faultlab.systems.raft.core.configuration import Address, Configuration, NodeId, id_at, name_of
 from faultlab.systems.raft.core.quorum import majority
@@ -228,7 +228,7 @@ def check_addresses(members: Iterable[PeerAddress]) -> None:
             if not 1 <= port <= _MAX_PORT:
                 raise ValueError(f"members: {peer.name} has {field} {port}; a port is 1 to {_MAX_PORT}")
             endpoints[peer.host, port] += 1
-    duplicates = [host_port(host, port) for (host, port), count in endpoints.items() if count > 1]
+    duplicates = [format_host_port(host, port) for (host, port), count in endpoints.items() if count > 1]
     if duplicates:
         raise ValueError(f"members: {', '.join(duplicates)} is given twice; each address must be unique")
 

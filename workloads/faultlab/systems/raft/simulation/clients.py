@@ -327,7 +327,7 @@ class ClientPool:
         """Appends an event to the history and to the trace."""
         key = request.key or None
         self.history.append(Event(process, kind, request.f, key, value, self.loop.now, error=error))
-        self._recorder.note(
+        self._recorder.record(
             "invoke" if kind == "invoke" else "complete",
             number=process,
             text=f"{kind} {request.f} {request.key} {value if error is None else error}",

@@ -35,12 +35,12 @@ class RaftFaults(Faults):
             return None
         leads = process.node.core.role == "leader"
         machine.pause()
-        self._world.recorder.note("paused", name)
+        self._world.recorder.record("paused", name)
 
         def resume() -> None:
             if process.ended:
                 return
-            self._world.recorder.note("resumed", name)
+            self._world.recorder.record("resumed", name)
             if leads and self._world.options.reads == "lease" and not process.node.core.lease_valid():
                 self._world.marks.reach("lease expired by a pause")
             machine.resume()

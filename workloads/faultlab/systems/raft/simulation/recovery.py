@@ -35,7 +35,7 @@ class Recovery:
     def run(self) -> None:
         """Runs the recovery phase; a lack of progress within the bound is a violation."""
         sim, options = self._world, self._world.options
-        sim.recorder.note("phase", text="recovery")
+        sim.recorder.record("phase", text="recovery")
         sim.network.heal()
         # Drop the messages in flight. A clogged link could otherwise deliver a configuration that no member
         # has now, and the core is chosen only from the current ones.

@@ -109,7 +109,7 @@ class Supervisor:
         if "#" in member:
             sim.ids[name] = member
         if process is not None and process.id != member and sim.ids.get(name) == member:
-            sim.end(name, power=False, why=f"continues as {member}")
+            sim.end(name, power=False, reason=f"continues as {member}")
             process = None
         if process is None and not machine.held and member not in self.lost:
             sim.start(name)
@@ -127,7 +127,7 @@ class Supervisor:
             core = process.node.core
             waits_to_join = not core.configuration.members
             if core.role != "leader" and not waits_to_join:
-                sim.end(process.machine.name, power=False, why="removed from the cluster")
+                sim.end(process.machine.name, power=False, reason="removed from the cluster")
 
     def _order(self, leader: Process) -> None:
         """Gives the leader the desired membership, as the operator does with `POST /membership`."""

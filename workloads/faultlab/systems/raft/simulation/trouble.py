@@ -47,7 +47,7 @@ class Trouble:
     def begin(self, name: str) -> None:
         """Starts a lasting fault on the machine or its links."""
         kind = self._rng.choice([kind for kind in KINDS if self.is_bearable(kind, name)])
-        self._world.recorder.note("trouble", name, text=kind)
+        self._world.recorder.record("trouble", name, text=kind)
         _DO[kind](self, name)
 
     def is_bearable(self, kind: TroubleKind, name: str) -> bool:
@@ -64,7 +64,7 @@ class Trouble:
     def down(self, name: str) -> None:
         """Cuts the machine's power for good."""
         self._world.machines[name].held[_OUTSIDE] = None
-        self._world.end(name, power=True, why="for good")
+        self._world.end(name, power=True, reason="for good")
 
     def restarts(self, name: str) -> None:
         """Stops and starts the machine's process in turn, until the run ends."""
@@ -75,7 +75,7 @@ class Trouble:
                 self._world.on_ended(name)
         else:
             machine.held[_OUTSIDE] = None
-            self._world.end(name, power=self._rng.random() < 0.5, why="again")
+            self._world.end(name, power=self._rng.random() < 0.5, reason="again")
         self._later(self.restarts, name)
 
     def paused(self, name: str) -> None:
@@ -83,13 +83,13 @@ class Trouble:
         machine = self._world.machines[name]
         if machine.process is not None:
             machine.pause()
-            self._world.recorder.note("paused", name)
+            self._world.recorder.record("paused", name)
 
     def stutters(self, name: str) -> None:
         """Pauses and resumes repeatedly."""
         machine = self._world.machines[name]
         if machine.paused:
-            self._world.recorder.note("resumed", name)
+            self._world.recorder.record("resumed", name)
             machine.resume()
         else:
             self.paused(name)

@@ -112,10 +112,10 @@ class SimWorld(World[RaftNode]):
             return False
         except OSError as error:
             machine.files.release_locks()
-            self.recorder.note("disk", name, text=str(error))
+            self.recorder.record("disk", name, text=str(error))
             return False
         self.begin(process)
-        self.recorder.note(
+        self.recorder.record(
             "started", name, process.id, number=process.life, term=process.node.core.term, index=view.log.last
         )
         self.observer.started(view)
@@ -246,7 +246,7 @@ class SimWorld(World[RaftNode]):
         """Ends a process because a peer knows its id with different data."""
         if not process.ended:
             self.marks.reach("wiped member refused")
-            self.end(process.machine.name, power=False, why="refused by a peer: its data was lost")
+            self.end(process.machine.name, power=False, reason="refused by a peer: its data was lost")
             self._lost(process.machine.name, process.id)
 
     def broke(self, process: Process, error: BaseException) -> None:
@@ -258,17 +258,17 @@ class SimWorld(World[RaftNode]):
             self.disk_failed(process, error)
             return
         if isinstance(error, StorageError):
-            self.end(name, power=False, why=str(error))
+            self.end(name, power=False, reason=str(error))
             self._lost(name, process.id)
             return
         description = f"{type(error).__name__}: {error}" if isinstance(error, RaftError) else repr(error)
-        self.end(name, power=False, why=description)
+        self.end(name, power=False, reason=description)
         self.violated(process.id, f"member broken: {description}")
         self.observer.error = self.observer.error or error
 
     def _lost(self, name: str, member_id: str) -> None:
         self.observer.lost[name] = None
-        self.recorder.note("stopped", name, member_id, text="its acknowledged state is lost")
+        self.recorder.record("stopped", name, member_id, text="its acknowledged state is lost")
         self.on_lost_data(name, member_id)
 
 

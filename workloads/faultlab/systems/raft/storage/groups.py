@@ -131,16 +131,24 @@ def encode_body(body: GroupBody) -> bytes:
     return _encode(body)
 
 
-def encode_group(place: Place, body: bytes) -> tuple[bytes, GroupHeader]:
+def encode_group(position: Place, body: bytes) -> tuple[bytes, GroupHeader]:
     """Returns the bytes of a group at `position`, padded to whole sectors, and the group's header."""
     length = len(body)
     size = padded(HEADER_BYTES + length)
     content = body + bytes(size - HEADER_BYTES - length)
     # The fast substring search rules out zero sectors, so the exact count is seldom needed.
     zeros = _zero_sectors_behind_header(content) if ZERO_SECTOR in content else 0
-    fields = (place.number, place.offset, place.segment, length, zeros, crc32c(content), place.previous)
+    fields = (
+        position.number,
+        position.offset,
+        position.segment,
+        length,
+        zeros,
+        crc32c(content),
+        position.previous,
+    )
     rest = _REST.pack(*fields)
-    crc = extend_crc32c(place.salt, rest)
+    crc = extend_crc32c(position.salt, rest)
     return b"".join((_PREFIX.pack(MAGIC, crc), rest, content)), GroupHeader._make((*fields, crc))
 
 

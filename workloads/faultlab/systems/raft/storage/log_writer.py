@@ -63,16 +63,16 @@ class LogWriter(Gathering):
     def go_on(
         self,
         segments: list[Segment],
-        place: Place,
+        position: Place,
         file: File,
         hard_state: HardState | None,
         peers: dict[NodeId, str],
     ) -> None:
         """Continues a recovered log at `position`. `file` is the open last segment."""
         self._segments = segments
-        self._place = place
+        self._place = position
         self._file = file
-        self._filled = place.offset
+        self._filled = position.offset
         self._hard_state = hard_state
         self.peers = peers
 
@@ -162,7 +162,7 @@ class LogWriter(Gathering):
 
 def plan_segment(
     folder: Path,
-    place: Place,
+    position: Place,
     owner: Owner,
     settings: StorageSettings,
     hard_state: HardState | None = None,
@@ -181,12 +181,12 @@ def plan_segment(
             peers=peers or {},
             owner=msgspec.structs.replace(owner, segment_bytes=size),
         )
-        data, header = encode_group(place, encode_body(body))
+        data, header = encode_group(position, encode_body(body))
         if len(data) + group_bytes <= size:
             break
         size = padded(len(data) + group_bytes + HEADER_BYTES)
-    segment = Segment(place.segment, folder / segment_name(place.segment), size)
-    return segment, data, place.after(header)._replace(salt=salt_of(owner.uuid))
+    segment = Segment(position.segment, folder / segment_name(position.segment), size)
+    return segment, data, position.after(header)._replace(salt=salt_of(owner.uuid))
 
 
 def create_segment(

@@ -138,7 +138,7 @@ def _read_back(
     return Opened(
         reader.owner,
         reader.segments,
-        reader.place,
+        reader.position,
         files.open(last.path),
         snapshots,
         snapshot,

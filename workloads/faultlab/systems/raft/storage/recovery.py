@@ -102,7 +102,7 @@ class LogReader:
             if self._starts[segment.number].owner.uuid != self.owner.uuid:
                 raise ForeignLog(f"{segment.path} belongs to another log than {self.segments[0].path}")
         self.salt = salt_of(self.owner.uuid)
-        self.place = Place(self.segments[0].number, 0, 0, 0, 0)
+        self.position = Place(self.segments[0].number, 0, 0, 0, 0)
         self.last: Group | None = None
         self.tail = Tail("clean", 0, "", 0)
         self.dropped: list[Path] = []
@@ -119,9 +119,9 @@ class LogReader:
         Raises DamagedLog for an incomplete group that was certainly synced.
         """
         first = self._starts[self.segments[0].number].header
-        self.place = Place(first.segment, 0, first.number, first.previous, 0)
+        self.position = Place(first.segment, 0, first.number, first.previous, 0)
         for segment, following in zip(self.segments, [*self.segments[1:], None], strict=True):
-            self.place = self.place._replace(segment=segment.number, offset=0, salt=0)
+            self.position = self.position._replace(segment=segment.number, offset=0, salt=0)
             data = self._files.read(segment.path)
             segment.size = len(data)
             yield from self._groups_of(segment, data)
@@ -134,7 +134,7 @@ class LogReader:
                 return
 
     def _groups_of(self, segment: Segment, data: bytes) -> Iterator[Group]:
-        while (header := group_at(data, self.place)) is not None:
+        while (header := group_at(data, self.position)) is not None:
             try:
                 group = Group(segment, header, decode_body(data, header))
             except ValueError as error:
@@ -142,7 +142,7 @@ class LogReader:
             if group.body.entries:
                 segment.max_index = max(segment.max_index, max(map(_index, group.body.entries)))
             self.last = group
-            self.place = Place(self.place.segment, header.end, header.number + 1, header.crc, self.salt)
+            self.position = Place(self.position.segment, header.end, header.number + 1, header.crc, self.salt)
             yield group
 
     def _is_whole(self, segment: Segment, data: bytes, following: GroupHeader) -> bool:
@@ -150,7 +150,7 @@ class LogReader:
 
         If they do not, raises DamagedLog unless damage is ignored.
         """
-        position = self.place
+        position = self.position
         if (position.number, position.previous) == (following.number, following.previous):
             return True
         if self._ignore_damage:
@@ -164,7 +164,7 @@ class LogReader:
         )
 
     def _judge(self, data: bytes) -> Tail:
-        tail = judge_tail(data, self.place)
+        tail = judge_tail(data, self.position)
         if tail.verdict == "damaged" and self._ignore_damage:
             return msgspec.structs.replace(tail, verdict="torn")
         return tail

@@ -49,29 +49,29 @@ class Tail(msgspec.Struct, frozen=True):
     """The offset after the last non-zero byte; `offset` if there are only zeros."""
 
 
-def group_at(data: bytes, place: Place) -> GroupHeader | None:
+def group_at(data: bytes, position: Place) -> GroupHeader | None:
     """Returns the header of the intact group at `position`, if it chains to the previous group; else None."""
-    header = _header_at(data, place)
+    header = _header_at(data, position)
     return header if header is not None and body_is_whole(data, header) else None
 
 
-def judge_tail(data: bytes, place: Place) -> Tail:
+def judge_tail(data: bytes, position: Place) -> Tail:
     """Classifies the rest of the last segment from `position`, where there is no complete group."""
-    offset = place.offset
+    offset = position.offset
     end = _content_end(data, offset)
     if end == offset:
         return Tail("clean", offset, "", end)
-    verdict, explanation = _judge(data, place, end)
+    verdict, explanation = _judge(data, position, end)
     return Tail(verdict, offset, explanation, end)
 
 
-def _judge(data: bytes, place: Place, end: int) -> tuple[Verdict, str]:
+def _judge(data: bytes, position: Place, end: int) -> tuple[Verdict, str]:
     """Returns the verdict on the invalid group at `position`, and an explanation. Only zeros follow `end`."""
-    offset, number = place.offset, place.number
-    proof = _proof_of_damage(data, place)
+    offset, number = position.offset, position.number
+    proof = _proof_of_damage(data, position)
     if proof is not None:
         return "damaged", proof
-    header = _header_at(data, place)
+    header = _header_at(data, position)
     if header is None:
         if offset + SECTOR_BYTES > len(data):
             return "torn", f"the file ends in the header of group {number}"
@@ -91,23 +91,23 @@ def _judge(data: bytes, place: Place, end: int) -> tuple[Verdict, str]:
     return "damaged", f"group {number} is not what was written, though all of its sectors were"
 
 
-def _header_at(data: bytes, place: Place) -> GroupHeader | None:
+def _header_at(data: bytes, position: Place) -> GroupHeader | None:
     """Returns the header at `position` if it belongs there and chains to the previous group; else None."""
-    header = read_header(data, place.offset, place.salt)
-    if header is None or (header.segment, header.offset) != (place.segment, place.offset):
+    header = read_header(data, position.offset, position.salt)
+    if header is None or (header.segment, header.offset) != (position.segment, position.offset):
         return None
-    return header if (header.number, header.previous) == (place.number, place.previous) else None
+    return header if (header.number, header.previous) == (position.number, position.previous) else None
 
 
-def _proof_of_damage(data: bytes, place: Place) -> str | None:
+def _proof_of_damage(data: bytes, position: Place) -> str | None:
     """Returns evidence from later headers that the group at `position` is damaged, or None.
 
     A header is enough: it lies in one sector, and was written after all earlier groups were synced.
     """
-    number, at = place.number, place.offset
+    number, at = position.number, position.offset
     while (at := data.find(MAGIC, at + 1)) >= 0:
-        header = read_header(data, at, place.salt) if at % SECTOR_BYTES == 0 else None
-        if header is None or header.segment != place.segment or header.number < number:
+        header = read_header(data, at, position.salt) if at % SECTOR_BYTES == 0 else None
+        if header is None or header.segment != position.segment or header.number < number:
             continue
         if header.number == number:
             return f"the header of group {number}, which belongs to byte {header.offset}, is at byte {at}"

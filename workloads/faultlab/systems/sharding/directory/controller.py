@@ -36,10 +36,10 @@ Ask = Callable[[GroupId, Kind, bytes, Callable[[Result], None]], None]
 class Controller:
     """Drives map changes and moves while this node leads the directory."""
 
-    def __init__(self, config: ShardsConfig, maps: Maps, ask: Ask, emitter: EventEmitter) -> None:
+    def __init__(self, config: ShardsConfig, maps: Maps, send: Ask, emitter: EventEmitter) -> None:
         self._config = config
         self._maps = maps
-        self._ask = ask
+        self._send = send
         self._emitter = emitter
         self._writing = False
         self._founded: set[GroupId] = set()
@@ -135,7 +135,7 @@ class Controller:
                 on_done(OTHER_CHANGE)
 
         for group in groups:
-            self._ask(group, Kind.READ, steps.count(*keys[0], False), answered)
+            self._send(group, Kind.READ, steps.count(*keys[0], False), answered)
 
     def _begin(self) -> None:
         """Creates the store's first map, unless another leader already has."""
@@ -160,7 +160,7 @@ class Controller:
                 self._maps.take(encoded, spread=True)
             on_done(result == 1)
 
-        self._ask(DIRECTORY, Kind.WRITE, command, on_written)
+        self._send(DIRECTORY, Kind.WRITE, command, on_written)
 
     def _found_shards(self, current: ShardMap) -> None:
         """Gives each group of the first map its ranges. A group that has ever had ranges ignores this."""
@@ -238,7 +238,7 @@ class Controller:
             self._asked.discard(group)
             then(result)
 
-        self._ask(group, kind, command, answered)
+        self._send(group, kind, command, answered)
 
 
 def describe(move: Move) -> str:

@@ -4,7 +4,7 @@ from collections import defaultdict
 
 import msgspec
 
-from faultlab.contract.sharding import KeyLoad, LoadPicture
+from faultlab.contract.sharding import KeyLoad, LoadSample
 
 from ..mitigator.contract import NodeSample, ShardSample
 from ..placement.shard_map import ShardId
@@ -67,9 +67,9 @@ class Loads:
         """Returns each shard's leader, as reported by the nodes."""
         return {shard.shard: node for node, shard in self._shards(now_s) if shard.led}
 
-    def picture(self, now_s: float) -> LoadPicture:
+    def picture(self, now_s: float) -> LoadSample:
         """Returns the current load of nodes and shards, which is one column of the heat map."""
-        return LoadPicture(
+        return LoadSample(
             nodes={sample.node: round(sample.served, 1) for sample in self.samples(now_s)},
             shards={f"shard {shard}": round(rate, 1) for shard, rate in self.by_shard(now_s).items()},
             led={f"shard {shard}": node for shard, node in self.leaders(now_s).items()},

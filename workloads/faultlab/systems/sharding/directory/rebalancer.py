@@ -11,7 +11,7 @@ from typing import Protocol, TypeAlias
 
 import msgspec
 
-from faultlab.contract.facts.sharding import CureNotice, HotSpotNotice
+from faultlab.contract.facts.sharding import HotSpotNotice, MitigationNotice
 from faultlab.contract.sharding import DecisionStatus, HotSpotKind, Mitigation
 from faultlab.systems.sharding.directory.actions import act, needs_plan, next_by_plan
 from faultlab.systems.sharding.directory.changes import NotNow
@@ -157,7 +157,7 @@ class Rebalancer:
         else:
             kind = "CureRefused"
         spot = decision.spot
-        facts = CureNotice(
+        facts = MitigationNotice(
             decision.cure,
             description=description,
             shard=_shard_of(decision),

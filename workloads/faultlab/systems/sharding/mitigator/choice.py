@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from faultlab.contract.sharding import Cure, Mitigation
+from faultlab.contract.sharding import Mitigation, MitigationKind
 
 from . import words
 from .contract import HotSpot
@@ -21,7 +21,7 @@ A leader change, which costs 1, must therefore relieve a node of a fiftieth of t
 LEAST_PART = 0.2
 """The share of the excess load that a mitigation must remove if it leaves a rule or a new shard behind."""
 
-_WORDS: dict[Cure, str] = {
+_WORDS: dict[MitigationKind, str] = {
     "move": "moving shards",
     "split": "a split",
     "cache": "caching a key",
@@ -82,7 +82,7 @@ def regret(spot: HotSpot, picture: Picture, settings: Mitigation) -> str:
     """Returns a sentence that says why a hot spot is not mitigated, naming what the settings rule out."""
     mitigations = list(chain.from_iterable(FOR[spot.kind]))
 
-    def find_helpful(assumed: Mitigation) -> set[Cure]:
+    def find_helpful(assumed: Mitigation) -> set[MitigationKind]:
         return {candidate.proposal.cure for candidate in _helpful(spot, picture, assumed, mitigations)}
 
     allowed = find_helpful(settings) & set(settings.allow)
@@ -110,7 +110,7 @@ def describe(spot: HotSpot) -> str:
 
 
 def _helpful(
-    spot: HotSpot, picture: Picture, settings: Mitigation, mitigations: Iterable[Cure]
+    spot: HotSpot, picture: Picture, settings: Mitigation, mitigations: Iterable[MitigationKind]
 ) -> list[_Candidate]:
     """Collects the proposals for the given kinds of mitigation, and returns those worth their cost."""
     heat = picture.heat(spot.node)

@@ -11,7 +11,7 @@ from typing import NamedTuple, TypeAlias
 
 import msgspec
 
-from faultlab.contract.sharding import Cure, HotSpotKind
+from faultlab.contract.sharding import HotSpotKind, MitigationKind
 
 from ..placement.shard_map import KeyRule, ShardId
 
@@ -140,7 +140,7 @@ class Decision(NamedTuple):
 
     spot: HotSpot | None
     """The hot spot to relieve; None if the action reverts a mitigation that is no longer needed."""
-    cure: Cure | None
+    cure: MitigationKind | None
     """The kind of mitigation; None for a revert, and if nothing that is allowed would help."""
     action: Action | None
     """The change to the shard map; None if nothing that is allowed would help."""

@@ -22,7 +22,7 @@ setting `mode` is "act", and merely reports them if it is "observe".
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from faultlab.contract.sharding import Cure, Mitigation
+from faultlab.contract.sharding import Mitigation, MitigationKind
 
 from ..placement.shard_map import ShardMap
 from .choice import choose, regret
@@ -59,7 +59,7 @@ class _HotNode:
     """The node's heat before the first of `actions` was chosen."""
     expected_relief: float = 0.0
     """How far `actions` should lower the node's heat."""
-    mitigations: set[Cure] = field(default_factory=set)
+    mitigations: set[MitigationKind] = field(default_factory=set)
     """The kinds of mitigation that `actions` belong to."""
     actions: list[Action] = field(default_factory=list)
     must_await_effect: bool = False

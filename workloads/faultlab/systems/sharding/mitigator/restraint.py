@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Hashable, Iterable
 from typing import NamedTuple
 
-from faultlab.contract.sharding import Cure
+from faultlab.contract.sharding import MitigationKind
 
 from ..placement.shard_map import KeyRule, Scattered, ShardId, SubSharded
 from .contract import (
@@ -50,7 +50,7 @@ class Restraint:
         self._taken_back_by: dict[Hashable, float] = {}
         """The time of each action, keyed by the action that would undo it."""
         self._reversed_s = -REVERSAL_S
-        self._barred: dict[tuple[str, Cure], _BackOff] = {}
+        self._barred: dict[tuple[str, MitigationKind], _BackOff] = {}
         """The back-offs by node and kind of mitigation."""
 
     def has_moves_left(self, now_s: float, moves_per_minute: int) -> bool:
@@ -96,12 +96,12 @@ class Restraint:
         }
         self._taken_back_by[_opposite(action, before)] = now_s
 
-    def is_barred(self, node: str, cure: Cure, now_s: float) -> bool:
+    def is_barred(self, node: str, cure: MitigationKind, now_s: float) -> bool:
         """Returns whether the mitigation is suspended on the node because it recently did not help there."""
         back_off = self._barred.get((node, cure))
         return back_off is not None and now_s < back_off.until_s
 
-    def learn(self, node: str, cures: Iterable[Cure], helped: bool, now_s: float) -> None:
+    def learn(self, node: str, cures: Iterable[MitigationKind], helped: bool, now_s: float) -> None:
         """Clears the back-off of each mitigation on the node if they helped; otherwise starts or
         doubles it."""
         for mitigation in cures:

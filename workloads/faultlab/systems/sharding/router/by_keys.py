@@ -138,16 +138,21 @@ class ByKeys:
                 self._shards.router.send_part(group, self._kind, self._command(positions), slot, deadline_s)
 
     def answered(
-        self, group: GroupId | None, places: list[int], result: Result, member: str | None, term: int | None
+        self,
+        group: GroupId | None,
+        positions: list[int],
+        result: Result,
+        member: str | None,
+        term: int | None,
     ) -> None:
         """Records one shard's reply or error, and replies to the client after the last one."""
         if isinstance(result, str) and result.startswith("-"):
             if result.startswith(ELSEWHERE):
-                self._send_each(places)
+                self._send_each(positions)
                 return
             self._failures.append(Failure(shard_name(self._shards.maps, group), result))
         else:
-            self._answers.append((places, result))
+            self._answers.append((positions, result))
         self._waiting -= 1
         if not self._waiting:
             is_single_shard = len(self._answers) == 1
@@ -155,15 +160,15 @@ class ByKeys:
                 self._whole(), member if is_single_shard else None, term if is_single_shard else None
             )
 
-    def _send_each(self, places: list[int]) -> None:
+    def _send_each(self, positions: list[int]) -> None:
         """Routes the keys one by one, because some have moved or have hot-key rules."""
-        self._waiting += len(places) - 1
-        for position in places:
+        self._waiting += len(positions) - 1
+        for position in positions:
             slot = _Part(self, None, [position])
             self._shards.router.submit(self._kind, self._command([position]), self._words[position][0], slot)
 
-    def _command(self, places: list[int]) -> bytes:
-        args = chain.from_iterable(self._words[position] for position in places)
+    def _command(self, positions: list[int]) -> bytes:
+        args = chain.from_iterable(self._words[position] for position in positions)
         return self._head + _encode((self._op, *args))
 
     def _whole(self) -> Result:

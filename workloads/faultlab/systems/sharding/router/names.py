@@ -18,14 +18,14 @@ _LONGEST_LEAD = 12
 
 
 @lru_cache(maxsize=256)
-def lead(space: Space, part: int, parts: int) -> bytes:
+def lead(space: Space, index: int, parts: int) -> bytes:
     """Returns prefix number `index` of `prefix_count`, which are spread evenly over the token space.
 
     With slots the prefix is a hash tag that lands in the right range of slots. Otherwise it is a letter.
     """
     if space.kind == "keys":
-        return LETTERS[part * len(LETTERS) // parts :][:1] + MARK
-    first, end = part * SLOTS // parts, (part + 1) * SLOTS // parts
+        return LETTERS[index * len(LETTERS) // parts :][:1] + MARK
+    first, end = index * SLOTS // parts, (index + 1) * SLOTS // parts
     tags = (b"{%d}" % number for number in count())
     return next(tag for tag in tags if first <= space.slot(tag) < end) + MARK
 

@@ -122,7 +122,7 @@ class ShardsFaults(Faults):
         undo = _STRIKES[action.kind](self, action, name)
         if undo is None:
             return
-        self._world.recorder.note("action", name, number=action.id, text=f"strikes: {action.describe()}")
+        self._world.recorder.record("action", name, number=action.id, text=f"strikes: {action.describe()}")
         self._world.marks.reach(f"{action.target} lost at {action.detail.partition(' ')[2]}")
         self.active[action.id] = undo
         self._world.loop.after(int(action.amount * MS), self._undo, action.id)

@@ -182,7 +182,7 @@ class Observer:
     def _owns(self, node: str, group: GroupId, owned: Intervals) -> None:
         """Records the tokens that a group now owns, and checks that no other group owns any of them."""
         self.group(group).owned = owned
-        self._recorder.note("told", node, text=f"group {group} owns {_short(owned)}")
+        self._recorder.record("told", node, text=f"group {group} owns {_short(owned)}")
         for other, observed in self.groups.items():
             if other != group and intersection(observed.owned, owned):
                 overlap = _short(intersection(observed.owned, owned))
@@ -190,7 +190,7 @@ class Observer:
 
     def _stepped(self, node: str, group: GroupId, args: list[Any], result: Result) -> None:
         step, observed = Step(args[0]), self.group(group)
-        self._recorder.note(
+        self._recorder.record(
             "told", node, text=f"group {group}: {step.name.lower()} {args[1:3]} -> {result!r}"
         )
         move_state = result[0] if isinstance(result, list) else None
@@ -238,7 +238,7 @@ class Observer:
         self.map = decode_map(encoded)
         self.moves |= {move.id: move for move in self.map.moves}
         in_progress = ", ".join(f"{move.kind} {move.id}" for move in self.map.moves) or "nothing"
-        self._recorder.note("told", node, text=f"map {self.map.version}: {in_progress} under way")
+        self._recorder.record("told", node, text=f"map {self.map.version}: {in_progress} under way")
         for move in flipped:
             self._marks.reach(_ENDINGS[move.kind])
             self._step("after flip", move, node)

@@ -112,7 +112,7 @@ def _calm(world: ShardsWorld, faults: ShardsFaults, pool: StoreClientPool, keys:
         machine.held.clear()
         machine.repair()
         world.start(name)
-    world.recorder.note("phase", text="recovery")
+    world.recorder.record("phase", text="recovery")
     pool.hurry(pool.left)
     end_ns = world.loop.now + world.options.recovery_ns
     unfinished: str | None = ""

@@ -116,12 +116,12 @@ class ShardsWorld(World[ShardNode]):
             process.disk.end(power=False)
             machine.files.release_locks()
             if isinstance(error, OSError) or isinstance(error.__cause__, OSError):
-                self.recorder.note("disk", name, text=str(error))
+                self.recorder.record("disk", name, text=str(error))
             else:
                 self.violated(name, f"durability: {name} cannot read its stored data: {error}")
             return False
         self.begin(process)
-        self.recorder.note("started", name, name, number=process.life, text=f"{len(log.groups)} groups")
+        self.recorder.record("started", name, name, number=process.life, text=f"{len(log.groups)} groups")
         self.begin_ticks(process)
         return True
 
@@ -148,7 +148,7 @@ class ShardsWorld(World[ShardNode]):
 
     def violated(self, member: str, what: str) -> None:
         """Records an invariant violation and stops the run."""
-        self.recorder.note("violation", member, text=what)
+        self.recorder.record("violation", member, text=what)
         self.violation = self.violation or what
         self.loop.stopped = True
 

@@ -126,10 +126,10 @@ class Consumer:
         if not self._replays:
             self._member.durable = self._position.durable
 
-    def _report_jump(self, wanted: int, got: int) -> None:
-        if got < wanted:
-            text = f"goes back from offset {wanted} to {got}: its log has lost its tail, and reuses offsets"
-            self._member.report("LogTruncated", text, OffsetJump(wanted, got))
-        elif got > wanted + 1:  # RabbitMQ takes one offset for itself at the start of each segment.
-            text = f"skips from offset {wanted} to {got}: its log has dropped what was between"
-            self._member.report("MessagesMissed", text, OffsetJump(wanted, got))
+    def _report_jump(self, expected: int, got: int) -> None:
+        if got < expected:
+            text = f"goes back from offset {expected} to {got}: its log has lost its tail, and reuses offsets"
+            self._member.report("LogTruncated", text, OffsetJump(expected, got))
+        elif got > expected + 1:  # RabbitMQ takes one offset for itself at the start of each segment.
+            text = f"skips from offset {expected} to {got}: its log has dropped what was between"
+            self._member.report("MessagesMissed", text, OffsetJump(expected, got))

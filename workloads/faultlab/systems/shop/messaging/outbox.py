@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 
 from faultlab.contract.facts.shop import LateRow
-from faultlab.contract.shop import short
+from faultlab.contract.shop import strip_load_prefix
 
 from ..member import Member, Unavailable
 from ..rules import BrokenRule
@@ -81,6 +81,6 @@ class Relay:
         number, _, last_sent = rows[0]
         if number < last_sent:
             order = envelopes[0].order.id
-            text = f"published row {number} ({short(order)}) after row {last_sent}: it was committed later"
+            text = f"published row {number} ({strip_load_prefix(order)}) after row {last_sent}: it was committed later"
             self._member.report("CommittedLate", text, LateRow(order, number, last_sent), "detail")
         return len(rows)

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from faultlab.contract.shop import Order, ParticipantPicture, PreparedOrder, WaitingOrder, short
+from faultlab.contract.shop import Order, ParticipantSnapshot, PreparedOrder, WaitingOrder, strip_load_prefix
 
 from ..member import Member
 from ..servers.commands import LOCKED
@@ -65,7 +65,10 @@ class LockView:
 
     def _row(self, order: Order) -> str:
         """Names the one row, if any, that this service's step updates and that other orders need too."""
-        rows = {"inventory": f"stock: {order.item}", "payments": f"account: {short(order.customer)}"}
+        rows = {
+            "inventory": f"stock: {order.item}",
+            "payments": f"account: {strip_load_prefix(order.customer)}",
+        }
         return rows.get(self._service, "")
 
     async def _refresh(self) -> None:
@@ -73,7 +76,7 @@ class LockView:
             self._member.status_fields["picture"] = msgspec.to_builtins(self._picture())
             await self._member.tasks.sleep(_REFRESH_MS)
 
-    def _picture(self) -> ParticipantPicture:
+    def _picture(self) -> ParticipantSnapshot:
         now_ms = self._member.tasks.now_ms
         in_doubt = [
             PreparedOrder(vote.order, vote.coordinator, (now_ms - vote.at_ms) // 1000, vote.row)
@@ -84,4 +87,4 @@ class LockView:
             self._gave_up = 0
         locked = {prepared.row for prepared in in_doubt if prepared.row}
         waiting = [preparing for preparing in self._preparing if preparing.row in locked]
-        return ParticipantPicture(tuple(in_doubt[:_MOST_SHOWN]), tuple(waiting[:_MOST_SHOWN]), self._gave_up)
+        return ParticipantSnapshot(tuple(in_doubt[:_MOST_SHOWN]), tuple(waiting[:_MOST_SHOWN]), self._gave_up)

@@ -8,7 +8,7 @@ on a compensation.
 from typing import Final
 
 from faultlab.contract.facts.shop import ResumedSagas, SagaAction
-from faultlab.contract.shop import short
+from faultlab.contract.shop import strip_load_prefix
 
 from ..member import Member, Unavailable
 from ..messaging.consumer import Consumer
@@ -58,7 +58,9 @@ class Orchestrator:
         unfinished = {key: command for key, command in member.table.items() if command.kind != _FINISHED}
         if unfinished and member.rule != BrokenRule.FORGET_SAGAS:
             commands = {command.order.id: command.kind for command in unfinished.values()}
-            summary = ", ".join(f"{short(order)} at {kind}" for order, kind in list(commands.items())[:5])
+            summary = ", ".join(
+                f"{strip_load_prefix(order)} at {kind}" for order, kind in list(commands.items())[:5]
+            )
             member.report("SagasResumed", f"resumes the sagas in its log: {summary}", ResumedSagas(commands))
             for key in unfinished:
                 member.tasks.spawn(self._run(key))
@@ -105,7 +107,7 @@ class Orchestrator:
 
     def _give_up(self, key: str, command: Envelope) -> None:
         if self._member.table[key] == command and self._advance(key, command, _TIMEOUT):
-            text = f"gives up on {command.kind} for {short(command.order.id)}, and compensates"
+            text = f"gives up on {command.kind} for {strip_load_prefix(command.order.id)}, and compensates"
             self._member.report("StepTimedOut", text, SagaAction(command.order.id, command.kind), "detail")
 
     async def _send(self, command: Envelope) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from faultlab.contract.facts.shop import SagaAction
-from faultlab.contract.shop import FINAL, Order, short
+from faultlab.contract.shop import FINAL, Order, strip_load_prefix
 
 from ..member import Member
 from ..messaging.consumer import Consumer
@@ -91,7 +91,9 @@ class SagaStep(_Worker):
         if outcome.refusal is None:
             self._member.work.step(order, result)
         elif await self._has_note(key):
-            text = f"ignores {step.action} for {short(order.id)}: its {step.compensation} came first"
+            text = (
+                f"ignores {step.action} for {strip_load_prefix(order.id)}: its {step.compensation} came first"
+            )
             self._member.report("LateStepIgnored", text, SagaAction(order.id, step.action))
         else:
             self._report_duplicate(order, step.action)
@@ -116,7 +118,7 @@ class SagaStep(_Worker):
             return
         member.work.step(order, step.compensated)
         if outcome.rows:
-            text = f"has nothing to {step.compensation} for {short(order.id)} yet"
+            text = f"has nothing to {step.compensation} for {strip_load_prefix(order.id)} yet"
             facts = SagaAction(order.id, step.compensation)
             member.report(
                 "CompensatedEarly", f"{text}, and leaves a note that stops its {step.action}", facts
@@ -128,7 +130,7 @@ class SagaStep(_Worker):
         return bool(outcome.rows)
 
     def _report_duplicate(self, order: Order, action: str) -> None:
-        text = f"ignores a second {action} for {short(order.id)}"
+        text = f"ignores a second {action} for {strip_load_prefix(order.id)}"
         self._member.report("DuplicateIgnored", text, SagaAction(order.id, action))
 
 

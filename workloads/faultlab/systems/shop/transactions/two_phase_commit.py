@@ -13,8 +13,8 @@ from typing import Final
 
 import msgspec
 
-from faultlab.contract.facts.shop import Doubt, Resolution
-from faultlab.contract.shop import SERVICES, CoordinatorPicture, Order, short
+from faultlab.contract.facts.shop import InDoubt, Resolution
+from faultlab.contract.shop import SERVICES, CoordinatorSnapshot, Order, strip_load_prefix
 from faultlab.runtime.hosted.protocol import Message
 
 from ..member import Member, Unavailable
@@ -133,7 +133,7 @@ class Coordinator:
         """Puts the latest decision into the status, for the page."""
         voters = {service: self._member.group[service][0] for service in SERVICES}
         cast = {service: votes[voter] or "yes" for service, voter in voters.items() if voter in votes}
-        snapshot = CoordinatorPicture(order.id, cast, committed)
+        snapshot = CoordinatorSnapshot(order.id, cast, committed)
         self._member.status_fields["picture"] = msgspec.to_builtins(snapshot)
 
     def _count(self, vote: Vote) -> None:
@@ -201,7 +201,7 @@ class Participant:
             return
         self._view.finished(name)
         if self._polls.pop(name, 0) >= _IN_DOUBT_POLLS:
-            text = f"{'commits' if commit else 'aborts'} {short(order_of(name))}, and releases its locks"
+            text = f"{'commits' if commit else 'aborts'} {strip_load_prefix(order_of(name))}, and releases its locks"
             self._member.report("DoubtResolved", text, Resolution(order_of(name), commit))
         if commit:
             self._member.send(decision.sender, Finished, name)
@@ -241,10 +241,12 @@ class Participant:
         locks = tuple(table for table in prepared.tables if table not in ("inbox", "ledger"))
         if polls == _IN_DOUBT_POLLS:
             held = f", and keeps its rows in {' and '.join(locks)} locked" if locks else ""
-            member.report("InDoubt", f"is in doubt about {short(order)}{held}", Doubt(order, locks))
+            member.report(
+                "InDoubt", f"is in doubt about {strip_load_prefix(order)}{held}", InDoubt(order, locks)
+            )
         if polls > 1 and reconnected:
-            text = f"has its database back, in which {short(order)} is still prepared"
-            member.report("StillPrepared", text, Doubt(order, locks))
+            text = f"has its database back, in which {strip_load_prefix(order)} is still prepared"
+            member.report("StillPrepared", text, InDoubt(order, locks))
         if polls > _IN_DOUBT_POLLS and member.rule == BrokenRule.ABORT_IN_DOUBT:
             member.tasks.spawn(self._finish(Decision(coordinator, member.name, name, _ABORTED)))
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 from msgspec.structs import replace
 
 from faultlab.contract.facts import with_facts
-from faultlab.contract.facts.sharding import CureNotice, HotSpotNotice, LoadPicture
+from faultlab.contract.facts.sharding import HotSpotNotice, LoadSample, MitigationNotice
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Mitigation, NodeSettings, Partitioning
 from faultlab.runtime.clock import SystemClock
@@ -34,8 +34,8 @@ def test_the_facts_of_a_hot_spot_and_its_cure_name_node_and_shard():
 
     (picture,), (spot,), (cure,) = (
         [facts for _, facts in with_facts(emitter.events, kind)]
-        for kind in (LoadPicture, HotSpotNotice, CureNotice)
+        for kind in (LoadSample, HotSpotNotice, MitigationNotice)
     )
     assert picture.nodes == {"b": 30.0}
     assert (spot.node, spot.shard) == ("b", None)
-    assert cure == CureNotice("move", description="c takes over", shard=2, node="b")
+    assert cure == MitigationNotice("move", description="c takes over", shard=2, node="b")

@@ -48,7 +48,7 @@ class Store:
         return results[0]
 
     def lose_disk(self, name):
-        self.world.end(name, power=True, why="test")
+        self.world.end(name, power=True, reason="test")
         self.world.wipe(name)
         self.world.start(name)
 
@@ -127,7 +127,7 @@ def test_a_disk_that_turns_up_again_learns_that_it_was_replaced(replaced_before)
 
 def test_an_empty_disk_is_refused_even_by_a_node_that_never_met_the_old_one():
     store = Store(started=("n1", "n2"))
-    store.world.end("n1", power=True, why="test")
+    store.world.end("n1", power=True, reason="test")
     store.world.start("n3")
     store.world.machines["n2"].process.enter(store.node("n2").rejoin.share_known_disks, "n3")
     known = store.node("n3").rejoin.shared.log.known_peers

@@ -4,7 +4,7 @@ from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Any
 
-from faultlab.contract.facts.shop import Doubt, SagaAction
+from faultlab.contract.facts.shop import InDoubt, SagaAction
 from faultlab.contract.shop import Order
 from faultlab.course.run import Message
 from faultlab.runtime.hosted.protocol import Call, CallResult, Event, Ready
@@ -108,10 +108,10 @@ class Narrator:
 
     def _on_event(self, member: str, event: Event) -> None:
         facts = event.facts
-        if isinstance(facts, Doubt) and facts.order in self._coordinators:
+        if isinstance(facts, InDoubt) and facts.order in self._coordinators:
             coordinator = self._coordinators[facts.order]
             inquiry = Message(source=member, target=coordinator, label="decision?", lost=True)
-            self._story.add_to_round((Doubt, facts.order), inquiry, partial(words.inquiries, facts.order))
+            self._story.add_to_round((InDoubt, facts.order), inquiry, partial(words.inquiries, facts.order))
         elif isinstance(facts, SagaAction) and event.type == "DuplicateIgnored":
             self._add_reaction(member, facts.order, "does nothing")
         elif isinstance(facts, SagaAction) and event.type == "StepTimedOut":

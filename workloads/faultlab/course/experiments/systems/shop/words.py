@@ -111,7 +111,7 @@ def holdings(service: str, audits: Sequence[Audit]) -> str:
     if service == "shipping":
         parcels = 0
         for audit in audits:
-            parcels += sum(audit.net(order, "shipped") for order in audit.prices)
+            parcels += sum(audit.net_count(order, "shipped") for order in audit.prices)
         return counted(parcels, "parcel")
     latest = max(order_rows(audits), key=lambda row: row.changed_us, default=None)
     return states({latest.id: latest.state} if latest else {})

@@ -90,11 +90,11 @@ class Observer:
         self.error: BaseException | None = None
         """The exception that broke a member, if one did."""
 
-    def violated(self, member: str, what: str) -> None:
+    def violated(self, member: str, message: str) -> None:
         """Records a violated invariant. The first violation is the run's result."""
-        self._recorder.note("violation", member, text=what)
+        self._recorder.record("violation", member, text=message)
         if self.violation is None:
-            self.violation = what
+            self.violation = message
 
     def started(self, seen: ProcessView) -> None:
         """Records the start of a process."""
@@ -160,7 +160,7 @@ class Observer:
 
     def snapshot_taken(self, seen: ProcessView, index: int) -> None:
         """Records a member's durable snapshot, and drops old history to bound the memory."""
-        self._recorder.note("snapshot", seen.process.machine.name, index=index)
+        self._recorder.record("snapshot", seen.process.machine.name, index=index)
         self._marks.reach("snapshot taken")
         self._safety.compact(seen.process.id, index, seen.log)
         if len(self._requests) > WINDOW:
@@ -176,7 +176,7 @@ class Observer:
         """Checks a member's new commit index, and tracks the latest committed configuration."""
         machine = seen.process.machine
         previous_commit = self._safety.commit
-        self._recorder.note("commit", machine.name, index=commit)
+        self._recorder.record("commit", machine.name, index=commit)
         leads = core.role == "leader" and commit > seen.commit_when_elected
         configurations = (seen.before, core.configuration) if leads else ()
         self._safety.committed(seen.process.id, commit, core.term, seen.log, configurations)
@@ -242,7 +242,7 @@ class Observer:
             case "ConfigurationChanged":
                 self._configured(seen, event)
             case "SnapshotInstalled":
-                self._recorder.note("installed", seen.process.machine.name, index=event.index or 0)
+                self._recorder.record("installed", seen.process.machine.name, index=event.index or 0)
                 self._marks.reach("snapshot installed")
                 if core.configuration.joint or self.configuration.joint:
                     self._marks.reach("snapshot installed during joint consensus")
@@ -262,7 +262,9 @@ class Observer:
                 self._marks.reach("removed leader stepped down")
         seen.role = role
         seen.term = event.term
-        self._recorder.note("role", seen.process.machine.name, core.leader or "", term=event.term, text=role)
+        self._recorder.record(
+            "role", seen.process.machine.name, core.leader or "", term=event.term, text=role
+        )
 
     def _elected(self, seen: ProcessView, event: CoreEvent) -> None:
         member = seen.process.id
@@ -289,7 +291,7 @@ class Observer:
         if index < seen.configuration_index:
             self._marks.reach("configuration taken back")
         seen.configuration_index = index
-        self._recorder.note("configuration", seen.process.machine.name, index=index, text=new.describe())
+        self._recorder.record("configuration", seen.process.machine.name, index=index, text=new.describe())
         if any(member not in old.learners for member in new.learners):
             self._marks.reach("learner added")
         if seen.role == "leader":

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from types import MappingProxyType
 
-from faultlab.contract.sharding import Cure, HotSpotKind
+from faultlab.contract.sharding import HotSpotKind, MitigationKind
 
 from .cache import cache
 from .contract import Policy, Proposal
@@ -15,7 +15,7 @@ from .sub_shard import sub_shard
 
 __all__ = ["CURES", "FOR", "Policy", "Proposal"]
 
-CURES: Mapping[Cure, Policy] = MappingProxyType(
+CURES: Mapping[MitigationKind, Policy] = MappingProxyType(
     {
         "move": move,
         "split": split,
@@ -25,7 +25,7 @@ CURES: Mapping[Cure, Policy] = MappingProxyType(
         "scatter": scatter,
     }
 )
-FOR: Mapping[HotSpotKind, tuple[tuple[Cure, ...], ...]] = MappingProxyType(
+FOR: Mapping[HotSpotKind, tuple[tuple[MitigationKind, ...], ...]] = MappingProxyType(
     {
         "node": (("move", "split", "readReplicas"),),
         "range": (("move", "split", "readReplicas"),),

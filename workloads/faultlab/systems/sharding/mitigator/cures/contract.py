@@ -7,7 +7,7 @@ unit of cost is one change of a shard's leader.
 from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple, TypeAlias
 
-from faultlab.contract.sharding import Cure, Mitigation
+from faultlab.contract.sharding import Mitigation, MitigationKind
 
 from ..contract import Action, HotSpot
 from ..picture import Picture
@@ -23,7 +23,7 @@ MAX_PARTS = 16
 class Proposal(NamedTuple):
     """An action that would relieve a hot node, with its expected effect and its cost."""
 
-    cure: Cure
+    cure: MitigationKind
     action: Action
     shift: Mapping[str, float]
     """The expected change of each node's load, in operations per second."""

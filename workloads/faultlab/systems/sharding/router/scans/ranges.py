@@ -41,9 +41,9 @@ class Page(NamedTuple):
     """The key from which there may be more rows; None if the range is complete."""
 
 
-def rows_of(answer: Any, *, values: bool) -> tuple[list[list[Any]], bool]:
+def rows_of(reply: Any, *, values: bool) -> tuple[list[list[Any]], bool]:
     """Returns the rows in a shard's reply, and whether the shard may have more."""
-    more, flat = answer
+    more, flat = reply
     step = 2 if values else 1
     return [flat[offset : offset + step] for offset in range(0, len(flat), step)], bool(more)
 

@@ -138,10 +138,10 @@ class ShardScan:
         groups = self._owned_ranges.within(self._region)
         return {group: ranges for group, ranges in groups.items() if self._only is None or self._only(group)}
 
-    def _rest(self, why: str) -> None:
+    def _rest(self, reason: str) -> None:
         """Retries after a pause in which a newer map may arrive, or fails with `reason` at the deadline."""
         self._maps.want_newer()
         if self._timer.time() + _REST_S >= self._deadline_s:
-            self._then(error_line(f"TRYAGAIN {why}; no partial result was returned, try again"))
+            self._then(error_line(f"TRYAGAIN {reason}; no partial result was returned, try again"))
         else:
             self._timer.call_later(_REST_S, self.go_on)
